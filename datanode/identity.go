@@ -18,7 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
-// Files that identify the owner of a data directory:
+// Files that say to which datanode a data directory belongs:
 //
 //	lock         locked by the process that uses the directory
 //	version      format of the directory, "1"

@@ -126,7 +126,7 @@ func (r *run) listOne(ctx context.Context, c *client, found map[string]int) {
 	}
 }
 
-// dropUploads aborts the uploads that are left after the faults, so that their parts have no owner.
+// dropUploads aborts the uploads that are left after the faults, so that their blocks have no reference.
 func (r *run) dropUploads(ctx context.Context) error {
 	type result struct {
 		XMLName xml.Name `xml:"ListMultipartUploadsResult"`

@@ -166,7 +166,7 @@ func (w *damageWorld) put(i int) {
 }
 
 // rewrite overwrites some objects, so that there are open containers and freed blocks. It aborts one
-// PUT half way, so that there are blocks without an owner.
+// PUT half way, so that there are blocks without a reference.
 func (w *damageWorld) rewrite(n int) {
 	for range n {
 		w.put(w.rng.IntN(len(w.bodies)))
@@ -501,12 +501,12 @@ func (w *damageWorld) members(ctx context.Context) (string, error) {
 		}
 		for _, c := range resp.GetContainers().GetContainers() {
 			after = c.Id
-			owned, _, err := w.st.owned(ctx, c.Id)
+			referenced, _, err := w.st.referenced(ctx, c.Id)
 			if err != nil {
 				return "", err
 			}
 			missing := slices.ContainsFunc(ids, func(id string) bool { return !slices.Contains(c.Nodes, id) })
-			if len(owned) > 0 && (missing || c.Health != "" && c.Health != "HEALTHY") {
+			if len(referenced) > 0 && (missing || c.Health != "" && c.Health != "HEALTHY") {
 				return fmt.Sprintf("container %d is %s on %v", c.Id, c.Health, c.Nodes), nil
 			}
 		}

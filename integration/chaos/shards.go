@@ -15,7 +15,7 @@ import (
 // lookAtShards compares an encoded container with om's data. Each shard must be a file on a living datanode. If read
 // is true, every byte of these files must match its checksum, and every member must return every block.
 func (s *storage) lookAtShards(ctx context.Context, out *copies, c *ompb.ContainerInfo,
-	owned map[uint64]*ompb.ContainerBlock, nodes map[string]*commonpb.Node, read bool) error {
+	referenced map[uint64]*ompb.ContainerBlock, nodes map[string]*commonpb.Node, read bool) error {
 	out.encoded++
 	left := s.files(fmt.Sprintf("containers/%016x.log", c.Id))
 	left = append(left, s.files(fmt.Sprintf("encoded/%016x-*", c.Id))...)
@@ -32,7 +32,7 @@ func (s *storage) lookAtShards(ctx context.Context, out *copies, c *ompb.Contain
 		if err := verifyShard(files[0]); err != nil {
 			out.bad = append(out.bad, fmt.Sprintf("%s: %v", files[0], err))
 		}
-		if err := s.readThrough(ctx, out, nodes[id], c.Id, owned); err != nil {
+		if err := s.readThrough(ctx, out, nodes[id], c.Id, referenced); err != nil {
 			return err
 		}
 	}

@@ -153,20 +153,20 @@ func (s *storage) living(ctx context.Context) (map[string]*commonpb.Node, error)
 
 func (s *storage) lookAt(ctx context.Context, out *copies, c *ompb.ContainerInfo, nodes map[string]*commonpb.Node, read bool) error {
 	out.containers++
-	owned, freed, err := s.owned(ctx, c.Id)
+	referenced, freed, err := s.referenced(ctx, c.Id)
 	if err != nil {
 		return err
 	}
-	for _, b := range owned {
+	for _, b := range referenced {
 		out.blocks++
 		out.bytes += b.Length
 	}
-	if s.dir != "" && (c.WaitsFor != "" || (c.Encoding == nil && len(owned) > 0)) {
-		out.waiting = append(out.waiting, fmt.Sprintf("%v with %d blocks", c, len(owned)))
+	if s.dir != "" && (c.WaitsFor != "" || (c.Encoding == nil && len(referenced) > 0)) {
+		out.waiting = append(out.waiting, fmt.Sprintf("%v with %d blocks", c, len(referenced)))
 	}
 	if c.Encoding != nil {
 		out.freed += len(freed)
-		return s.lookAtShards(ctx, out, c, owned, nodes, read)
+		return s.lookAtShards(ctx, out, c, referenced, nodes, read)
 	}
 	want := 3
 	if strings.HasSuffix(c.Replication, "ONE") {
@@ -182,11 +182,11 @@ func (s *storage) lookAt(ctx context.Context, out *copies, c *ompb.ContainerInfo
 		if err != nil {
 			return err
 		}
-		if err := s.compare(ctx, out, c.Id, n, owned, freed, has, good, read); err != nil {
+		if err := s.compare(ctx, out, c.Id, n, referenced, freed, has, good, read); err != nil {
 			return err
 		}
 	}
-	for local := range owned {
+	for local := range referenced {
 		if good[local] < want {
 			out.missing = append(out.missing, fmt.Sprintf("block %d/%d has %d of %d replicas on %v (container %s)",
 				c.Id, local, good[local], want, c.Nodes, c.State))
@@ -196,10 +196,10 @@ func (s *storage) lookAt(ctx context.Context, out *copies, c *ompb.ContainerInfo
 }
 
 // compare compares a datanode's part of a container with om's data.
-func (s *storage) compare(ctx context.Context, out *copies, container uint64, n *commonpb.Node, owned, freed map[uint64]*ompb.ContainerBlock,
+func (s *storage) compare(ctx context.Context, out *copies, container uint64, n *commonpb.Node, referenced, freed map[uint64]*ompb.ContainerBlock,
 	has map[uint64]*dnpb.StoredBlock, good map[uint64]int, read bool) error {
 	for local, b := range has {
-		want := owned[local]
+		want := referenced[local]
 		switch {
 		case want == nil && freed[local] == nil:
 			out.unreferenced = append(out.unreferenced, fmt.Sprintf("block %d/%d of %d bytes on %s", container, local, b.Length, n.Address))
@@ -228,10 +228,10 @@ func (s *storage) compare(ctx context.Context, out *copies, container uint64, n 
 	return nil
 }
 
-// owned returns the blocks of a container that belong to keys and parts, and the freed blocks whose
+// referenced returns the blocks of a container that belong to keys and parts, and the freed blocks whose
 // deletion is not complete.
-func (s *storage) owned(ctx context.Context, container uint64) (owned, freed map[uint64]*ompb.ContainerBlock, err error) {
-	owned, freed = map[uint64]*ompb.ContainerBlock{}, map[uint64]*ompb.ContainerBlock{}
+func (s *storage) referenced(ctx context.Context, container uint64) (referenced, freed map[uint64]*ompb.ContainerBlock, err error) {
+	referenced, freed = map[uint64]*ompb.ContainerBlock{}, map[uint64]*ompb.ContainerBlock{}
 	for after := uint64(0); ; {
 		resp, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_ListContainerBlocks{
 			ListContainerBlocks: &ompb.ListContainerBlocks{Container: container, AfterLocal: after}}})
@@ -243,11 +243,11 @@ func (s *storage) owned(ctx context.Context, container uint64) (owned, freed map
 			if b.Freed {
 				freed[b.Local] = b
 			} else {
-				owned[b.Local] = b
+				referenced[b.Local] = b
 			}
 		}
 		if !resp.GetContainerBlocks().GetTruncated() {
-			return owned, freed, nil
+			return referenced, freed, nil
 		}
 	}
 }

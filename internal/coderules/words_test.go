@@ -15,7 +15,9 @@ import (
 // TestWords rejects words that have led to unclear names, comments and messages in this
 // repository. Describe what a thing does, and use the standard term.
 func TestWords(t *testing.T) {
-	words := regexp.MustCompile(`(?i)\b(told|tells|nobody|somebody|whoever|strangers?|couriers?|tombs?)\b`)
+	words := regexp.MustCompile(`(?i)\b(told|tells|nobody|somebody|whoever|strangers?|couriers?|tombs?|` +
+		// Users own things. Blocks have references.
+		`owner rows?|block owners?|own(s?|ers? of) (a|the|its|their) blocks?|blocks? (is |are )?owned|owned blocks?)\b`)
 	root := filepath.Join("..", "..")
 	list, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--",
 		":!*.pb.go", ":!*/testdata/*", ":!internal/coderules/words_test.go").Output()
@@ -120,6 +122,10 @@ var restrictedWords = []restricted{
 	{"blocks fleet secrets status truetime", `(?i)\b(a|the|these|another|other|new|same|different) keys?\b`, "",
 		"a qualified key"},
 	{". history lifecycle state", `\bkey :?= table\.\w+Key\(|for key\b.* range table\.`, "", "row"},
+	{"blocks fleet membership raftnode repair table", `(?i)owner|\bown(s|ed|ing)\b`, `Owner: +info\.Owner`,
+		"reference; only users own things"},
+	{"state history", `(?im)^.*(block.*(owner|\bown(s|ed)\b)|(owner|\bown(s|ed)\b).*block).*$`, "",
+		"reference; only users own things"},
 	{". blocks events fleet history lifecycle state status", `(?i)survey`, "", "another word: surveys are om/repair's"},
 }
 

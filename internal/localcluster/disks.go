@@ -161,7 +161,7 @@ func (c *Cluster) omDirs() []string {
 	}
 	n := min(maxOMs, len(dirs))
 	for i := range n {
-		isOwn := func(dir string) bool { return raftnode.Owner(dir) == omName(i+1) }
+		isOwn := func(dir string) bool { return raftnode.DirectoryID(dir) == omName(i+1) }
 		if at := slices.IndexFunc(dirs, isOwn); at >= 0 && !isOwn(dirs[i]) {
 			dirs[i], dirs[at] = dirs[at], dirs[i]
 		}

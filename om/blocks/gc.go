@@ -1,5 +1,5 @@
 // Blocks are deleted in three steps. When a request removes the last object of a block, the state machine
-// adds a row to the table of deleted blocks (om/state/block_owners.go). After a grace period the collector in this
+// adds a row to the table of deleted blocks (om/state/block_references.go). After a grace period the collector in this
 // file orders the datanodes to delete the block. They free its space (datanode/store/delete.go).
 
 package blocks
@@ -112,7 +112,7 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 			t.waiting[n.Id] = true
 		}
 		// A block that belongs to an object is never in this table. If it were, it would be kept.
-		if !state.BlockOwned(tx, row.Id) {
+		if !state.BlockReferenced(tx, row.Id) {
 			out = append(out, t)
 		}
 	}

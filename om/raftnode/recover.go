@@ -117,11 +117,11 @@ func onlyMember(id string) raft.Configuration {
 
 // withStores opens the state in dir without joining the group.
 func withStores(dir string, use func(*Node, storedState) error) (err error) {
-	owner, err := os.ReadFile(filepath.Join(dir, ownerFile))
+	id, err := os.ReadFile(filepath.Join(dir, idFile))
 	if err != nil {
 		return fmt.Errorf("%s is not the metadata directory of an om: %w", dir, err)
 	}
-	n := &Node{cfg: offline(dir, strings.TrimSpace(string(owner)))}
+	n := &Node{cfg: offline(dir, strings.TrimSpace(string(id)))}
 	defer func() { err = errors.Join(err, n.closeStores()) }()
 	m, err := n.openStores()
 	if err != nil {

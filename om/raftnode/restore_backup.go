@@ -23,7 +23,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Release()) }()
-	for _, part := range append([]string{ownerFile}, stateParts...) {
+	for _, part := range append([]string{idFile}, stateParts...) {
 		if _, err := os.Lstat(filepath.Join(dir, part)); !errors.Is(err, os.ErrNotExist) {
 			return errors.Join(err,
 				fmt.Errorf("%s already has metadata (%s): restore into an empty directory", dir, part))
@@ -49,7 +49,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 	}
 	// The table comes last: without it, the other parts count as damaged and never as the
 	// state of a new om.
-	for _, part := range []string{ownerFile, recoveredFile, "snapshot", "log", "table"} {
+	for _, part := range []string{idFile, recoveredFile, "snapshot", "log", "table"} {
 		if err := os.Rename(filepath.Join(building, part), filepath.Join(dir, part)); err != nil {
 			return err
 		}
@@ -60,9 +60,9 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 	return nil
 }
 
-// newMarker writes the other files for an imported table: marker, term and owner.
+// newMarker writes the other files for an imported table: marker, term and id.
 func newMarker(dir, id string, index, term uint64) (err error) {
-	if err := atomicfile.ReplaceFile(filepath.Join(dir, ownerFile), []byte(id+"\n"), atomicfile.Sync); err != nil {
+	if err := atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(id+"\n"), atomicfile.Sync); err != nil {
 		return err
 	}
 	logs, err := openLogStore(filepath.Join(dir, "log"), DefaultConfig().SegmentBytes, func(error) {})

@@ -23,7 +23,7 @@ type assessment struct {
 	due      []uint64                 // containers whose regular check begins now
 	fence    []uint64                 // containers to fence
 	unfenced []unfenced               // containers whose conversion waits for the fence
-	unread   []uint64                 // containers whose owners have to be looked up
+	unread   []uint64                 // containers whose buckets have to be looked up
 	work     []finding
 	offers   offers // for the balancer
 }

@@ -32,7 +32,7 @@ type cluster struct {
 
 	log     map[uint64]*ompb.ContainerInfo
 	listed  map[uint64]blockSet // by container
-	owner   map[uint64][]uint64 // buckets by container
+	inside  map[uint64][]uint64 // buckets by container
 	choices map[uint64]choice
 	states  map[string]ompb.NodeState
 	level   uint32
@@ -58,7 +58,7 @@ const (
 func newCluster(t *testing.T, machines string, seed uint64) *cluster {
 	c := &cluster{
 		T: t, rand: rand.New(rand.NewPCG(seed, 0)), cfg: DefaultConfig(), now: time.Unix(1_700_000_000, 0),
-		log: map[uint64]*ompb.ContainerInfo{}, listed: map[uint64]blockSet{}, owner: map[uint64][]uint64{},
+		log: map[uint64]*ompb.ContainerInfo{}, listed: map[uint64]blockSet{}, inside: map[uint64][]uint64{},
 		choices: map[uint64]choice{1: {"THREE", ""}}, states: map[string]ompb.NodeState{}, level: ompb.EncodingLevel,
 		given: map[string]int{},
 	}
@@ -118,7 +118,7 @@ func (c *cluster) write(replication string) uint64 {
 		info.Nodes = append(info.Nodes, c.disks[i].node.Id)
 		c.disks[i].replicas[id] = &replica{blocks: twelveBlocks}
 	}
-	c.log[id], c.listed[id], c.owner[id] = info, twelveBlocks, []uint64{1}
+	c.log[id], c.listed[id], c.inside[id] = info, twelveBlocks, []uint64{1}
 	return id
 }
 
@@ -136,7 +136,7 @@ func (c *cluster) featureLevel() uint32                { return c.level }
 func (c *cluster) buckets() (map[uint64]choice, error) { return maps.Clone(c.choices), nil }
 func (c *cluster) committed(id uint64) (uint64, error) { return c.listed[id].count(), nil }
 
-func (c *cluster) owners(id uint64) ([]uint64, int, error) { return c.owner[id], 12, nil }
+func (c *cluster) bucketsOf(id uint64) ([]uint64, int, error) { return c.inside[id], 12, nil }
 
 func (c *cluster) load(f func(*ompb.ContainerInfo, func() bool)) error {
 	for _, id := range slices.Sorted(maps.Keys(c.log)) {

@@ -153,7 +153,7 @@ func TestContainersOfSeveralBuckets(t *testing.T) {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			c := newCluster(t, "abcdef", 1)
 			c.cfg.Scheme, c.choices = test.fallback, map[uint64]choice{1: test.a, 2: test.b, 3: {"THREE", "rs-2-4-1024k"}}
-			c.owner[c.write(test.container)] = []uint64{1, 2}
+			c.inside[c.write(test.container)] = []uint64{1, 2}
 			if c.pass(10 * time.Minute); test.want == "ONE" {
 				if c.margin(1) != 0 {
 					t.Fatal(c.describe())

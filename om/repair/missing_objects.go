@@ -187,7 +187,7 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 		return page, nil
 	}
 	var last []byte
-	add := func(o state.Owned) bool {
+	add := func(o state.Reference) bool {
 		if o.Past != past {
 			return ctx.Err() == nil
 		}
@@ -213,7 +213,7 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 		return true
 	}
 	err := m.node.View(func(tx *table.Txn) error {
-		owners := state.NewOwners(tx)
+		references := state.NewReferences(tx)
 		for _, id := range slices.Sorted(maps.Keys(missing)) {
 			locals := missing[id].locals
 			if len(missing[id].ranges) > 0 {
@@ -226,7 +226,7 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 				if local != 0 && bytes.Compare(table.BlockKey(id, local+1), after) <= 0 {
 					continue
 				}
-				owners.Of(id, local, after, add)
+				references.Of(id, local, after, add)
 			}
 		}
 		return ctx.Err()

@@ -12,8 +12,8 @@ type catalog interface {
 	featureLevel() uint32
 	// buckets returns the choices of all buckets, by id.
 	buckets() (map[uint64]choice, error)
-	// owners returns the sorted ids of the buckets with objects in a container, and how many rows it has read.
-	owners(container uint64) (buckets []uint64, rows int, err error)
+	// bucketsOf returns the sorted ids of the buckets with objects in a container, and how many rows it has read.
+	bucketsOf(container uint64) (buckets []uint64, rows int, err error)
 	// committed returns how many blocks of a container are committed and not freed.
 	committed(container uint64) (uint64, error)
 }
@@ -26,14 +26,14 @@ func (t tables) featureLevel() uint32 { return t.node.FeatureLevel() }
 func (t tables) buckets() (map[uint64]choice, error) {
 	return raftnode.Read(t.node, func(tx *table.Txn) map[uint64]choice {
 		choices := map[uint64]choice{}
-		for id, b := range state.OwningBuckets(tx) {
+		for id, b := range state.AllBuckets(tx) {
 			choices[id] = choice{b.Replication, b.Scheme}
 		}
 		return choices
 	})
 }
 
-func (t tables) owners(container uint64) (buckets []uint64, rows int, err error) {
+func (t tables) bucketsOf(container uint64) (buckets []uint64, rows int, err error) {
 	err = t.node.View(func(tx *table.Txn) error {
 		buckets, rows = state.BucketsOf(tx, container)
 		return tx.Err()

@@ -87,7 +87,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		forgotten:       orders.Forget,
 		damage:          &damage{blocks: map[replicaKey]map[uint64]bool{}, checks: map[uint64]*check{}},
 		missing:         &missingIndex{blocks: map[uint64][]uint64{}},
-		wishes:          &wishes{owners: map[uint64]owners{}},
+		wishes:          &wishes{containers: map[uint64]containerBuckets{}},
 		fences:          &earlyFences{},
 	}
 	m.running = &running{
@@ -150,7 +150,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	}
 	early, err := m.fences.due(m.catalog, a.unfenced, now)
 	errs = append(errs, err, m.carryOut(ctx, p), m.fenceOld(ctx, append(a.fence, early...)), m.moveStates(ctx, s, a))
-	more, err := m.wishes.readOwners(m.catalog, a.unread, now, m.cfg.Interval)
+	more, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
 	if more {
 		m.RunSoon()
 	}

@@ -161,11 +161,11 @@ func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) 
 	case !s.mixed:
 		return []wish{s.common}, false
 	}
-	o := s.wishes.ownersOf(info.Id)
-	for _, id := range o.buckets {
+	buckets := s.wishes.bucketsOf(info.Id)
+	for _, id := range buckets.ids {
 		if c, exists := s.choices[id]; exists {
 			list = append(list, s.resolve(c))
 		}
 	}
-	return list, o.expires.IsZero()
+	return list, buckets.expires.IsZero()
 }

@@ -55,22 +55,23 @@ func compareWishes(a, b wish) int {
 // they are: their writer may have asked for one replica in a bucket with three.
 func (w wish) raises() bool { return w.chosen && w.tolerance > 0 }
 
-// Limits of the time that looking up owners takes.
+// Limits of the time that looking up the buckets of containers takes.
 const (
-	ownerRowsPerRound = 300_000
-	keptPerOwnerRow   = 10 * time.Millisecond // the more rows a container has, the less often they are read
+	referencesPerRound = 300_000
+	keptPerReference   = 10 * time.Millisecond // the more rows a container has, the less often they are read
 )
 
-// wishes has the choices of all buckets, and the buckets that own the blocks of each container. Copies and
-// deletions change the owners, so they are read again from time to time. All methods are safe for concurrent use.
+// wishes has the choices of all buckets, and the buckets with blocks in each container. Copies and
+// deletions change the latter, so they are read again from time to time. All methods are safe for concurrent use.
 type wishes struct {
-	mu      sync.Mutex
-	buckets map[uint64]choice // by id; never changed in place
-	owners  map[uint64]owners // by container
+	mu         sync.Mutex
+	buckets    map[uint64]choice // by id; never changed in place
+	containers map[uint64]containerBuckets
 }
 
-type owners struct {
-	buckets []uint64
+// containerBuckets are the buckets that refer to blocks of a container.
+type containerBuckets struct {
+	ids     []uint64
 	expires time.Time
 }
 
@@ -90,33 +91,33 @@ func (w *wishes) choices() map[uint64]choice {
 	return w.buckets
 }
 
-// ownersOf returns the owners of a container. They have no date if they were never read.
-func (w *wishes) ownersOf(container uint64) owners {
+// bucketsOf returns the buckets of a container. They have no date if they were never read.
+func (w *wishes) bucketsOf(container uint64) containerBuckets {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.owners[container]
+	return w.containers[container]
 }
 
 func (w *wishes) expired(container uint64, now time.Time) bool {
-	return !now.Before(w.ownersOf(container).expires)
+	return !now.Before(w.bucketsOf(container).expires)
 }
 
-// readOwners looks up the owners of some of the containers, the longest overdue first, and keeps them for at
+// readBucketsOf looks up the buckets of some of the containers, the longest overdue first, and keeps them for at
 // least `kept`. It reports whether it has learned something new.
-func (w *wishes) readOwners(from catalog, containers []uint64, now time.Time, kept time.Duration) (bool, error) {
+func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time, kept time.Duration) (bool, error) {
 	slices.SortStableFunc(containers, func(a, b uint64) int {
-		return w.ownersOf(a).expires.Compare(w.ownersOf(b).expires)
+		return w.bucketsOf(a).expires.Compare(w.bucketsOf(b).expires)
 	})
-	news, left := false, ownerRowsPerRound
+	news, left := false, referencesPerRound
 	for _, id := range containers {
-		buckets, rows, err := from.owners(id)
+		buckets, rows, err := from.bucketsOf(id)
 		if err != nil {
 			return news, err
 		}
-		old := w.ownersOf(id)
-		news = news || old.expires.IsZero() || !slices.Equal(old.buckets, buckets)
+		old := w.bucketsOf(id)
+		news = news || old.expires.IsZero() || !slices.Equal(old.ids, buckets)
 		w.mu.Lock()
-		w.owners[id] = owners{buckets, now.Add(max(kept, time.Duration(rows)*keptPerOwnerRow))}
+		w.containers[id] = containerBuckets{buckets, now.Add(max(kept, time.Duration(rows)*keptPerReference))}
 		w.mu.Unlock()
 		if left -= max(rows, 100); left <= 0 { // finding the first row costs as much as reading many
 			break

@@ -49,7 +49,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	k.Generation, k.Ordinal = c.index, c.tx.Ordinal(c.index)
 	k.ModifiedNs, k.Imported = c.now(), false
 	c.count(b, k.Key, amount{bytes: int64(r.Size)})
-	c.addOwner(ownerOf(b, k), r.Blocks)
+	c.addReference(referenceOf(b, k), r.Blocks)
 	table.Keys.Extend(c.tx, c.index, row, k, &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts})
 	c.emit(b, createdEvent(r), k)
 	return keyResponse(b, k), nil

@@ -64,7 +64,7 @@ func TestAppend(t *testing.T) {
 		t.Errorf("the copy: %v", c)
 	}
 	m.must(remove("bkt", "k"))
-	if got := m.deleted(); len(got) != 1 || !got[2] || !m.owned(1) {
+	if got := m.deleted(); len(got) != 1 || !got[2] || !m.referenced(1) {
 		t.Errorf("deleted: %v", got)
 	}
 }
@@ -86,7 +86,7 @@ func TestAppendRefused(t *testing.T) {
 	m.wants(appendAt("bkt", "none", 10, block(2, 10)), ozerr.InvalidWriteOffset)
 	m.wants(appendAt("bkt", "k", 0, block(2, 10)), ozerr.InvalidWriteOffset)
 	m.wants(appendAt("bkt", "k", 10), ozerr.InvalidRequest)
-	m.wants(appendAt("bkt", "k", 10, block(1, 10)), ozerr.InvalidRequest) // the block has an owner
+	m.wants(appendAt("bkt", "k", 10, block(1, 10)), ozerr.InvalidRequest) // the block has a reference
 	m.wants(change(func(r *ompb.CommitKey) { r.Meta = &ompb.KeyMeta{Metadata: map[string]string{"a": "b"}} }), ozerr.InvalidRequest)
 	m.wants(change(func(r *ompb.CommitKey) { r.Acl = &ompb.ACL{} }), ozerr.InvalidRequest)
 	m.wants(change(func(r *ompb.CommitKey) { r.ModifiedNs = 5 }), ozerr.InvalidRequest)

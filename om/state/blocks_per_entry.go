@@ -3,7 +3,7 @@ package state
 import "github.com/mini-ozone/mini-ozone/internal/ozerr"
 
 // MaxMoved limits how many blocks the requests of one raft entry may move: deletions, copies,
-// renames and completed uploads change the owners of existing blocks. The limit bounds memory
+// renames and completed uploads change the references to existing blocks. The limit bounds memory
 // and time of the transaction. Requests beyond it get UNAVAILABLE and can be repeated. Shared
 // blocks count too, because their rows change.
 const MaxMoved = 200_000
@@ -20,7 +20,7 @@ const (
 func (c *call) reserveMoves(n int) error {
 	before := c.tx.Charge(c.index, 0) - c.moved
 	if before > 0 && before+c.moved+n > MaxMoved {
-		return ozerr.New(ozerr.Unavailable, "too many blocks change owners at once, try again")
+		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once, try again")
 	}
 	c.charge(n)
 	return nil

@@ -8,7 +8,7 @@ import (
 
 // checkBlocks checks that an object of this size may consist of these blocks. They must be
 // complete new blocks in existing containers that are not fenced. With share, which is for
-// UploadPartCopy, blocks and slices of blocks that already have an owner are allowed too.
+// UploadPartCopy, blocks and slices of blocks that already have a reference are allowed too.
 func (c *call) checkBlocks(bs []*commonpb.Block, size uint64, share bool) error {
 	if err := checkPieces(bs, size); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// BlocksOf returns the blocks of the container that have an owner, or were deleted and still have a
+// BlocksOf returns the blocks of the container that have a reference, or were deleted and still have a
 // row, in order of local ids, starting after the given one.
 func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBlock] {
 	return func(yield func(*ompb.ContainerBlock) bool) {

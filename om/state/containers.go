@@ -138,7 +138,7 @@ func (c *call) setContainerReplicas(r *ompb.SetContainerReplicas) (*ompb.Respons
 }
 
 // fenceContainers fences containers: from now on, no new key can use a block in them (see
-// checkBlocks). So all blocks without an owner are orphans.
+// checkBlocks). So all blocks without a reference are orphans.
 func (c *call) fenceContainers(r *ompb.FenceContainers) (*ompb.Response, error) {
 	for _, id := range r.Containers {
 		m := Container(c.tx, id)

@@ -11,10 +11,10 @@
 //
 // # Blocks
 //
-// Every block of a committed key or part has a row with the number of its owners, and one row
-// per owner. Keys share blocks after CopyObject, and parts after UploadPartCopy. When the last
-// owner is removed, the block gets a row in the table of deleted blocks. Its own row stays,
-// without owners, until the datanodes have confirmed the deletion (ForgetDeletedBlocks), so
-// that no new key can use the block. The tests check this invariant: blocks with owners and
+// Every block of a committed key or part has a row with the number of its references, and one row
+// per reference. Keys share blocks after CopyObject, and parts after UploadPartCopy. When the last
+// reference is removed, the block gets a row in the table of deleted blocks. Its own row stays,
+// without references, until the datanodes have confirmed the deletion (ForgetDeletedBlocks), so
+// that no new key can use the block. The tests check this invariant: blocks with references and
 // deleted blocks together are all blocks that were ever committed, except the forgotten ones.
 package state

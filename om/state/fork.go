@@ -126,7 +126,7 @@ func (c *call) copyToFork(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
 	}
 	v = forked(b, v)
 	c.count(b, v.Key, sizeOf(v))
-	c.addOwner(ownerOf(b, v), v.Blocks)
+	c.addReference(referenceOf(b, v), v.Blocks)
 	table.Keys.Put(c.tx, c.index, table.ObjectKey(b.Id, v.Key), v)
 	return nil
 }

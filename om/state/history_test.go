@@ -215,9 +215,9 @@ func (h *history) commitPart() {
 	number := uint32(rapid.IntRange(1, 4).Draw(h.T, "number"))
 	blocks := []*commonpb.Block{h.truth.fresh(MinPartSize)}
 	want := open(u)
-	if owned := h.truth.owners(); len(owned) > 0 && rapid.IntRange(0, 2).Draw(h.T, "copy") == 0 {
+	if referenced := h.truth.references(); len(referenced) > 0 && rapid.IntRange(0, 2).Draw(h.T, "copy") == 0 {
 		// UploadPartCopy: two slices of another object's block.
-		local := rapid.SampledFrom(slices.Sorted(maps.Keys(owned))).Draw(h.T, "shared")
+		local := rapid.SampledFrom(slices.Sorted(maps.Keys(referenced))).Draw(h.T, "shared")
 		piece := block(local, h.length(local))
 		piece.Offset, piece.Length = 1, 2
 		blocks = append(blocks, piece, proto.Clone(piece).(*commonpb.Block))
@@ -230,7 +230,7 @@ func (h *history) commitPart() {
 	}
 }
 
-// length returns the stored length of an owned block.
+// length returns the stored length of a referenced block.
 func (h *history) length(local uint64) uint64 {
 	tx, end := h.m.view()
 	defer end()
@@ -290,7 +290,7 @@ func (h *history) abortUpload() {
 	}
 }
 
-// release releases a new block, and perhaps one that has or had an owner.
+// release releases a new block, and perhaps one that has or had a reference.
 func (h *history) release() {
 	blocks := []*commonpb.Block{h.truth.fresh(10)}
 	if len(h.truth.committed) > 0 {

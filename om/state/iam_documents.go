@@ -92,8 +92,8 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 	}
 	for _, d := range documents {
 		for _, k := range d.Keys {
-			owner, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+k.GetId()))
-			taken := table.Users.Has(c.tx, []byte(k.GetId())) || (len(owner) > 0 && !changed[string(owner)])
+			document, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+k.GetId()))
+			taken := table.Users.Has(c.tx, []byte(k.GetId())) || (len(document) > 0 && !changed[string(document)])
 			if !validUserName(k.GetId()) || len(k.SealedSecret) > maxSealed || taken || seen[k.Id] {
 				return ozerr.New(ozerr.UserAlreadyExists, "the access key %.40q is not valid or exists", k.GetId())
 			}

@@ -133,7 +133,7 @@ func (c *call) putImported(b *ompb.BucketInfo, v *ompb.KeyInfo, r *imported) {
 	if v.VersionId = cmp.Or(r.id, c.newVersionID(p)); r.id == nullVersion {
 		v.VersionId = ""
 	}
-	c.addOwner(ownerOf(b, v), v.Blocks)
+	c.addReference(referenceOf(b, v), v.Blocks)
 	if r.old != nil {
 		c.removeVersion(b, r.old, v)
 	}

@@ -99,8 +99,8 @@ func TestReplicasInAnyOrder(t *testing.T) {
 		for row := range table.VersionIDs.Scan(tx, nil, nil) {
 			t.Errorf("row %q is left", row)
 		}
-		for row := range table.Owners.Scan(tx, nil, nil) {
-			t.Errorf("owner %q is left", row)
+		for row := range table.References.Scan(tx, nil, nil) {
+			t.Errorf("reference %q is left", row)
 		}
 		end()
 	}

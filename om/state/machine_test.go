@@ -199,10 +199,10 @@ func (m *machine) deleted() map[uint64]bool {
 	return out
 }
 
-func (m *machine) owned(local uint64) bool {
+func (m *machine) referenced(local uint64) bool {
 	tx, end := m.view()
 	defer end()
-	return BlockOwned(tx, &commonpb.BlockID{Container: 1, Local: local})
+	return BlockReferenced(tx, &commonpb.BlockID{Container: 1, Local: local})
 }
 
 func ref(bucket string) *ompb.BucketRef { return &ompb.BucketRef{Volume: "vol", Bucket: bucket} }

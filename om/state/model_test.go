@@ -92,8 +92,8 @@ func (m *model) take(bs []*commonpb.Block) {
 	}
 }
 
-// owners returns how many versions and parts own each block.
-func (m *model) owners() map[uint64]int {
+// references returns how many versions and parts refer to each block.
+func (m *model) references() map[uint64]int {
 	out := map[uint64]int{}
 	add := func(v *mversion) {
 		for _, b := range uniqueBlocks(v.blocks) {
@@ -273,18 +273,18 @@ func (h *history) checkRows(want map[byte]int) {
 	}
 }
 
-// checkBlocks checks that each block has the expected owners, or is freed.
+// checkBlocks checks that each block has the expected references, or is freed.
 func (h *history) checkBlocks() {
 	tx, end := h.m.view()
 	defer end()
 	c := &call{tx: tx}
-	owners, deleted := h.truth.owners(), h.m.deleted()
+	references, deleted := h.truth.references(), h.m.deleted()
 	for local := range h.truth.committed {
 		row, _ := c.blockRow(blockID{1, local})
-		if int(row.refs) != owners[local] || h.m.owned(local) != (owners[local] > 0) {
-			h.Fatalf("block %d has %d owners, want %d", local, row.refs, owners[local])
+		if int(row.refs) != references[local] || h.m.referenced(local) != (references[local] > 0) {
+			h.Fatalf("block %d has %d references, want %d", local, row.refs, references[local])
 		}
-		if gone := owners[local] == 0 && !h.truth.forgotten[local]; deleted[local] != gone {
+		if gone := references[local] == 0 && !h.truth.forgotten[local]; deleted[local] != gone {
 			h.Fatalf("block %d: deleted row %v, want %v", local, deleted[local], gone)
 		}
 		delete(deleted, local)

@@ -107,7 +107,7 @@ func TestNothingRemovesALockedVersion(t *testing.T) {
 	m.must(part("locked", "complied", up, 1, md5Hex("1"), block(m.index+10, 1)))
 	m.must(complete("locked", "complied", up, &ompb.Part{Number: 1, Etag: md5Hex("1")}))
 	for key, id := range map[string]string{"governed": governed, "complied": complied, "held": held} {
-		if k := m.must(getVersion("locked", key, id)).GetKey().Key; len(k.Blocks) != 1 || !m.owned(k.Blocks[0].Id.Local) {
+		if k := m.must(getVersion("locked", key, id)).GetKey().Key; len(k.Blocks) != 1 || !m.referenced(k.Blocks[0].Id.Local) {
 			t.Errorf("%s is gone", key)
 		}
 	}

@@ -114,7 +114,7 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 	if c.reserveMoves(len(v.Blocks)) != nil {
 		return false
 	}
-	c.removeOwner(p.owner(), v.Blocks, nil)
+	c.removeReference(p.reference(), v.Blocks, nil)
 	table.Past.Delete(c.tx, p.row())
 	table.Removals.Delete(c.tx, p.removalRow())
 	h.Objects, h.Bytes = h.Objects-1, h.Bytes-v.Size

@@ -23,9 +23,11 @@ func (p pastVersion) removalRow() []byte {
 	return table.RemovalKey(p.bucket, p.removed.generation, p.removed.ordinal)
 }
 
-func (p pastVersion) owner() owner { return append(owner{pastOwnerKind}, p.removalRow()...) }
+func (p pastVersion) reference() reference {
+	return append(reference{pastReferenceKind}, p.removalRow()...)
+}
 
-// lastPosition returns the position at the end of the name of a past version, a removal or its owner.
+// lastPosition returns the position at the end of the name of a past version, a removal or its reference.
 func lastPosition(name []byte) position { return decodePosition(name[len(name)-positionSize:]) }
 
 // currentSince returns the raft index at which a version became the current one.
@@ -61,7 +63,7 @@ func (c *call) moveToPast(b *ompb.BucketInfo, v, next *ompb.KeyInfo) bool {
 	if !isCurrent(v) {
 		c.setCurrentSince(table.Past, p.row())
 	}
-	c.passBlocks(ownerOf(b, v), p.owner(), v.Blocks, next.GetBlocks())
+	c.moveReferences(referenceOf(b, v), p.reference(), v.Blocks, next.GetBlocks())
 	return true
 }
 
@@ -75,7 +77,7 @@ func (c *call) copyToPast(b *ompb.BucketInfo, cur, next *ompb.KeyInfo) {
 	if v := table.Keys.Get(c.tx, table.ObjectKey(b.Id, cur.Key)); v != nil {
 		p := c.addRemoval(b, v, r)
 		table.Past.Put(c.tx, c.index, p.row(), v)
-		c.addOwner(p.owner(), v.Blocks)
+		c.addReference(p.reference(), v.Blocks)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 // TestModelOfThePast is TestModel with undo windows, snapshots and forks. The model remembers all its
-// states. At random moments, every state that must be kept is read, and its blocks must have an owner. In
+// states. At random moments, every state that must be kept is read, and its blocks must have a reference. In
 // the end everything expires, and the tables must be those of a store without history.
 func TestModelOfThePast(t *testing.T) {
 	repeatable(t)
@@ -224,7 +224,7 @@ func (p *pastModel) checkPoint(name string, then *mbucket, at point) {
 			p.Fatalf("%s/%q at %v is %v, want %v", name, key, at.at, got, v)
 		}
 		for _, b := range v.blocks {
-			if !p.m.owned(b.Id.Local) {
+			if !p.m.referenced(b.Id.Local) {
 				p.Fatalf("block %d of %s/%q at %v is freed", b.Id.Local, name, key, at.at)
 			}
 		}

@@ -425,13 +425,13 @@ func TestUndelete(t *testing.T) {
 	document := &ompb.GetBucketDocument{DeletedId: list[0].Id, Kind: "policy"}
 	m.must(&ompb.Request{Op: &ompb.Request_GetBucketDocument{GetBucketDocument: document}})
 	tx := m.db.View()
-	var owners []string
-	NewOwners(tx).Of(1, 1, nil, func(o Owned) bool {
-		owners = append(owners, fmt.Sprint(o.Bucket.Name, "/", o.Key.Key, o.Past))
+	var references []string
+	NewReferences(tx).Of(1, 1, nil, func(o Reference) bool {
+		references = append(references, fmt.Sprint(o.Bucket.Name, "/", o.Key.Key, o.Past))
 		return true
 	})
-	if tx.Discard(); !slices.Equal(owners, []string{"bkt/atrue"}) {
-		t.Errorf("owners %q", owners)
+	if tx.Discard(); !slices.Equal(references, []string{"bkt/atrue"}) {
+		t.Errorf("references %q", references)
 	}
 
 	m.wants(undelete(list[0].Id, ""), ozerr.BucketAlreadyExists)

@@ -75,7 +75,7 @@ func (c *call) putNewest(b *ompb.BucketInfo, k *ompb.KeyInfo, old previous) {
 		return
 	}
 	c.setPosition(b, k)
-	c.addOwner(ownerOf(b, k), k.Blocks)
+	c.addReference(referenceOf(b, k), k.Blocks)
 	c.storeNewest(b, k, old)
 }
 
@@ -153,7 +153,7 @@ func (c *call) remove(b *ompb.BucketInfo, v, next *ompb.KeyInfo) {
 	if !c.moveToPast(b, v, next) {
 		rows, row := rowOf(b, v)
 		rows.Delete(c.tx, row)
-		c.removeOwner(ownerOf(b, v), v.Blocks, next.GetBlocks())
+		c.removeReference(referenceOf(b, v), v.Blocks, next.GetBlocks())
 	}
 }
 

@@ -23,7 +23,7 @@ import (
 //	put KEY ID:LENGTH... [{FIELDS}]  commit_key with these blocks, and the ETag "eID" of the last one
 //	part N ID:LENGTH                 commit_part of $upload for the key k; its ETag is $etagN
 //	freed                            the blocks that wait for their deletion
-//	owned ID                         whether an object uses the block
+//	referenced ID                    whether an object uses the block
 //
 // The output of a request is the code of its error, followed by the fields of the result that the paths select.
 // $upload is the upload that was created last.
@@ -50,8 +50,8 @@ func (m *interpreter) run(command, arguments string) string {
 	switch command {
 	case "freed":
 		return fmt.Sprint(slices.Sorted(maps.Keys(m.deleted())))
-	case "owned":
-		return fmt.Sprint(m.owned(m.number(words[0])))
+	case "referenced":
+		return fmt.Sprint(m.referenced(m.number(words[0])))
 	case "put":
 		command, req = "commit_key", commit("bkt", words[0], nil, m.blocks(words[1:])...)
 		req.GetCommitKey().Etag = "e" + strings.Split(words[len(words)-1], ":")[0]

@@ -102,7 +102,7 @@ func (c *call) putBack(b *ompb.BucketInfo, v, cur *ompb.KeyInfo) error {
 		return err
 	}
 	c.count(b, v.Key, sizeOf(v))
-	c.addOwner(ownerOf(b, v), v.Blocks)
+	c.addReference(referenceOf(b, v), v.Blocks)
 	c.rememberForeignID(b, v)
 	v.CurrentSince = c.index
 	if positionOf(c.newest(b, v.Key)).older(positionOf(v)) {

@@ -109,9 +109,9 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 		return nil, err
 	}
 	c.countAll(u.bucket, added)
-	o := partOwner(u.id, r.Number)
-	c.addOwner(o, p.Blocks)
-	c.removeOwner(o, old.GetBlocks(), p.Blocks)
+	ref := partReference(u.id, r.Number)
+	c.addReference(ref, p.Blocks)
+	c.removeReference(ref, old.GetBlocks(), p.Blocks)
 	table.Parts.Put(c.tx, row, p)
 	p.Blocks = nil
 	return &ompb.Response{Result: &ompb.Response_Part{Part: p}}, nil
@@ -163,7 +163,7 @@ func (c *call) abortUpload(u *upload, _ *ompb.AbortUpload) (*ompb.Response, erro
 func (c *call) closeUpload(u *upload, parts []*ompb.PartInfo) {
 	c.countAll(u.bucket, amount{}.minus(u.size(parts)))
 	for _, p := range parts {
-		c.removeOwner(partOwner(u.id, p.Number), p.Blocks, nil)
+		c.removeReference(partReference(u.id, p.Number), p.Blocks, nil)
 		table.Parts.Delete(c.tx, table.PartKey(u.id, p.Number))
 	}
 	table.Uploads.Delete(c.tx, u.row())

@@ -142,7 +142,7 @@ func emailRow(email string) []byte { return []byte(byEmail + strings.ToLower(ema
 
 // checkEmail checks that no other user has the address.
 func (c *call) checkEmail(name, email string) error {
-	if owner, taken := table.UserNames.Get(c.tx, emailRow(email)); taken && string(owner) != name {
+	if user, taken := table.UserNames.Get(c.tx, emailRow(email)); taken && string(user) != name {
 		return ozerr.New(ozerr.UserAlreadyExists, "the e-mail address %s belongs to another user", email)
 	}
 	return nil

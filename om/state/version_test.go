@@ -161,8 +161,8 @@ func TestVersionsOfAKey(t *testing.T) {
 	m.removed(removeVersion("bkt", "k", m.must(get("bkt", "k")).GetKey().Key.VersionId))
 	m.must(deleteBucket(ref("bkt")))
 	for n := range local {
-		if m.owned(n+1) || !m.deleted()[n+1] {
-			t.Errorf("block %d is still owned", n+1)
+		if m.referenced(n+1) || !m.deleted()[n+1] {
+			t.Errorf("block %d is still referenced", n+1)
 		}
 	}
 }
@@ -180,8 +180,8 @@ func TestNullVersionOfAPlainBucket(t *testing.T) {
 	if r := m.removed(removeVersion("bkt", "k", nullVersion)); !r.Existed || r.VersionId != nullVersion {
 		t.Errorf("%v", r)
 	}
-	if m.owned(1) {
-		t.Error("the block is still owned")
+	if m.referenced(1) {
+		t.Error("the block is still referenced")
 	}
 	m.must(deleteBucket(ref("bkt")))
 }
@@ -237,7 +237,7 @@ func TestEmptyingInOneRequest(t *testing.T) {
 	m.must(deleteBucket(ref("bkt")))
 }
 
-// TestLargeVersionsKeepTheirRows: body and owner rows of a large object stay as they are
+// TestLargeVersionsKeepTheirRows: body and reference rows of a large object stay as they are
 // when it is tagged, becomes non-current and current again.
 func TestLargeVersionsKeepTheirRows(t *testing.T) {
 	m := testMachine(t)

@@ -24,7 +24,7 @@
 //	'T' doneAt  completed_ns u64, then the key of 'U'      empty
 //	'p' part    upload 24 B, number u32                    PartInfo
 //	'B' block   container u64, local u64                   refs u32, stored length u64, crc32c u32 (new rows)
-//	'O' owner   container u64, local u64, owner            empty
+//	'O' refrnce container u64, local u64, reference        empty
 //	'D' deleted index u64, ordinal u32                     DeletedBlock
 //	'C' contnr  container u64                              ContainerInfo
 //	'N' node    node id                                    NodeInfo, without the fields from heartbeats
@@ -54,7 +54,7 @@
 // Every value starts with the format byte 0x01. So no value is empty, and the format of every kind
 // of row can change.
 //
-// An owner is
+// A reference is
 //
 //   - for the null version of a key: 'K', bucket u64, raw key bytes
 //   - for another version: 'V', bucket u64, raw key bytes, generation u64, ordinal u32
@@ -75,7 +75,7 @@
 // and an ordinal within the entry. The newest version of a key is in 'k', unless it is a delete
 // marker. Then the key has no 'k' row. So a bucket that never had versions has only 'k' rows, and a
 // listing of keys reads nothing else. A version that moves between 'k' and 'w' keeps its value, its
-// body rows and its owner rows.
+// body rows and its reference rows.
 //
 // A 'z' row has the positions of two rows in 'w': the null version, of which a key has at most one,
 // and the newest version if it is a delete marker. The second position is ignored if the key has a

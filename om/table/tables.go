@@ -12,7 +12,7 @@ var (
 	CompleteAt = Raw{'T'}
 	Parts      = rowsOf[ompb.PartInfo]('p')
 	Blocks     = Raw{'B'}
-	Owners     = Raw{'O'}
+	References = Raw{'O'}
 	Deleted    = rowsOf[ompb.DeletedBlock]('D')
 	Containers = rowsOf[ompb.ContainerInfo]('C')
 	Nodes      = rowsOf[ompb.NodeInfo]('N')

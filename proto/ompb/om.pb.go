@@ -15179,7 +15179,7 @@ type Dropped struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Objects       uint64                 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                             // their sizes
-	FreedBytes    uint64                 `protobuf:"varint,3,opt,name=freed_bytes,json=freedBytes,proto3" json:"freed_bytes,omitempty"` // of the blocks that lost their last owner
+	FreedBytes    uint64                 `protobuf:"varint,3,opt,name=freed_bytes,json=freedBytes,proto3" json:"freed_bytes,omitempty"` // of the blocks that lost their last reference
 	Kept          uint64                 `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"`                               // past versions that stay because snapshots show them
 	Next          []byte                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`                                // empty on the last page
 	unknownFields protoimpl.UnknownFields

@@ -131,14 +131,14 @@ func (s statement) translate() ([]statement, error) {
 		s.NotAction.addActions(false)
 		s.NotAction.add("iam:*", "sts:AssumeRole") // MinIO has neither
 	}
-	if orphans := s.NotAction.orphans(); !allows && len(orphans) > 0 {
-		return nil, fmt.Errorf("a Deny of everything but %s has another meaning here", strings.Join(orphans, ", "))
+	if lone := s.NotAction.loneParts(); !allows && len(lone) > 0 {
+		return nil, fmt.Errorf("a Deny of everything but %s has another meaning here", strings.Join(lone, ", "))
 	}
-	if orphans := s.Action.orphans(); allows && len(orphans) > 0 { // they allow nothing on MinIO
-		if i := slices.IndexFunc(orphans, func(a string) bool { return strings.ContainsAny(a, "*?") }); i >= 0 {
-			return nil, fmt.Errorf("the action %s has another meaning here", orphans[i])
+	if lone := s.Action.loneParts(); allows && len(lone) > 0 { // they allow nothing on MinIO
+		if i := slices.IndexFunc(lone, func(a string) bool { return strings.ContainsAny(a, "*?") }); i >= 0 {
+			return nil, fmt.Errorf("the action %s has another meaning here", lone[i])
 		}
-		s.Action = slices.DeleteFunc(s.Action, func(a string) bool { return slices.Contains(orphans, a) })
+		s.Action = slices.DeleteFunc(s.Action, func(a string) bool { return slices.Contains(lone, a) })
 		if len(s.Action) == 0 {
 			return nil, nil
 		}
@@ -188,8 +188,8 @@ func (l list) matches(action string) bool {
 	})
 }
 
-// orphans returns the patterns in l that include a part of an action that l does not include.
-func (l list) orphans() (found list) {
+// loneParts returns the patterns in l that include a part of an action that l does not include.
+func (l list) loneParts() (found list) {
 	for action, all := range parts {
 		if l.matches(action) {
 			continue

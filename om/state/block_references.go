@@ -10,36 +10,36 @@ import (
 
 // blockRow is the content of a block's row.
 type blockRow struct {
-	refs   uint32 // number of keys and parts that own the block
+	refs   uint32 // number of keys and parts that refer to the block
 	length uint64 // of the stored block, in bytes
 	crc    uint32 // CRC32C of the stored block
 	hasCRC bool   // false in rows of the first format
 }
 
-// owner identifies a version of a key, or a part, in owner rows.
-type owner []byte
+// reference names a version, a past version or a part in the reference rows of its blocks.
+type reference []byte
 
-// The first byte of an owner says what it is.
+// The first byte of a reference says what it names.
 const (
-	nullOwnerKind    = 'K'
-	versionOwnerKind = 'V'
-	pastOwnerKind    = 'H'
-	partOwnerKind    = 'P'
+	nullReferenceKind    = 'K'
+	versionReferenceKind = 'V'
+	pastReferenceKind    = 'H'
+	partReferenceKind    = 'P'
 )
 
-// ownerOf returns the owner for a version. It does not change while the version exists. For a
+// referenceOf returns the reference of a version. It does not change while the version exists. For a
 // null version it is derived from the key alone, so a replacement keeps blocks that it shares
 // with the old version.
-func ownerOf(b *ompb.BucketInfo, v *ompb.KeyInfo) owner {
+func referenceOf(b *ompb.BucketInfo, v *ompb.KeyInfo) reference {
 	name := table.ObjectKey(b.Id, v.Key)
 	if v.VersionId == "" {
-		return append(owner{nullOwnerKind}, name...)
+		return append(reference{nullReferenceKind}, name...)
 	}
-	return append(append(owner{versionOwnerKind}, name...), positionOf(v).bytes()...)
+	return append(append(reference{versionReferenceKind}, name...), positionOf(v).bytes()...)
 }
 
-func partOwner(upload []byte, number uint32) owner {
-	return append(owner{partOwnerKind}, table.PartKey(upload, number)...)
+func partReference(upload []byte, number uint32) reference {
+	return append(reference{partReferenceKind}, table.PartKey(upload, number)...)
 }
 
 type blockID struct{ container, local uint64 }
@@ -98,34 +98,34 @@ func uniqueBlocks(bs []*commonpb.Block) []*commonpb.Block {
 	return out
 }
 
-// addOwner makes o an owner of the blocks.
-func (c *call) addOwner(o owner, bs []*commonpb.Block) {
+// addReference adds ref to each of the blocks.
+func (c *call) addReference(ref reference, bs []*commonpb.Block) {
 	for _, b := range uniqueBlocks(bs) {
 		id := idOf(b)
-		row := append(id.row(), o...)
+		row := append(id.row(), ref...)
 		r, known := c.blockRow(id)
-		if known && table.Owners.Has(c.tx, row) {
+		if known && table.References.Has(c.tx, row) {
 			continue
 		}
-		table.Owners.Put(c.tx, row, nil)
+		table.References.Put(c.tx, row, nil)
 		c.putBlockRow(id, blockRow{r.refs + 1, b.BlockLength, b.Crc32C, true})
 	}
 }
 
-// removeOwner removes o as an owner of the blocks, except those in keep. Blocks without owners
+// removeReference removes ref from the blocks, except those in keep. Blocks without references
 // are deleted.
-func (c *call) removeOwner(o owner, bs, keep []*commonpb.Block) {
+func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 	kept := blockSet(keep)
 	for _, b := range uniqueBlocks(bs) {
 		id := idOf(b)
-		row := append(id.row(), o...)
-		if kept[id] || !table.Owners.Has(c.tx, row) {
+		row := append(id.row(), ref...)
+		if kept[id] || !table.References.Has(c.tx, row) {
 			continue
 		}
-		table.Owners.Delete(c.tx, row)
+		table.References.Delete(c.tx, row)
 		r, ok := c.blockRow(id)
 		if !ok || r.refs == 0 {
-			c.tx.Corrupt("block with an owner has no row")
+			c.tx.Corrupt("block with a reference has no row")
 			return
 		}
 		r.refs--
@@ -136,16 +136,16 @@ func (c *call) removeOwner(o owner, bs, keep []*commonpb.Block) {
 	}
 }
 
-// passBlocks makes a new owner take the place of one that has all the blocks. Of those in keep, the old
-// one remains an owner. For the others the number of owners stays, so their rows are not even read.
-func (c *call) passBlocks(from, to owner, bs, keep []*commonpb.Block) {
+// moveReferences replaces a reference that all the blocks have with another one. Those in keep get both.
+// For the others the number of references stays, so their rows are not even read.
+func (c *call) moveReferences(from, to reference, bs, keep []*commonpb.Block) {
 	kept := blockSet(keep)
 	for _, b := range uniqueBlocks(bs) {
 		if id := idOf(b); kept[id] {
-			c.addOwner(to, []*commonpb.Block{b})
+			c.addReference(to, []*commonpb.Block{b})
 		} else {
-			table.Owners.Delete(c.tx, append(id.row(), from...))
-			table.Owners.Put(c.tx, append(id.row(), to...), nil)
+			table.References.Delete(c.tx, append(id.row(), from...))
+			table.References.Put(c.tx, append(id.row(), to...), nil)
 		}
 	}
 }
@@ -197,8 +197,8 @@ func (c *call) forgetDeletedBlocks(r *ompb.ForgetDeletedBlocks) (*ompb.Response,
 	return nil, nil
 }
 
-// BlockOwned reports whether a version, a past version or a part owns the block.
-func BlockOwned(tx *table.Txn, id *commonpb.BlockID) bool {
+// BlockReferenced reports whether a version, a past version or a part refers to the block.
+func BlockReferenced(tx *table.Txn, id *commonpb.BlockID) bool {
 	row, _ := (&call{tx: tx}).blockRow(blockID{id.GetContainer(), id.GetLocal()})
 	return row.refs > 0
 }
