@@ -21,6 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
+	"github.com/mini-ozone/mini-ozone/s3g/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/console"
 	"github.com/mini-ozone/mini-ozone/s3g/consoleapi"
@@ -50,9 +51,10 @@ type gateway struct {
 
 	rows      []row
 	selectors map[string]bool
+	unaudited map[string]bool // operations that the audit log has only if there was a decision
 	router    *router
 	endpoints []request.Endpoint
-	outcomes  []func(w *frontend.Writer, r *request.Request, took time.Duration) // called after each response
+	outcomes  []func(*request.Outcome) // called after each response
 	admission *frontend.Admission
 	health    *health
 	console   *console.Console
@@ -82,12 +84,12 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	g.consoleAPI = &consoleapi.Service{Store: store, Access: who, Encryption: g.encryption}
 	g.history = &history.Service{Store: base, Access: who}
 	g.optional = newOptional(g)
-	g.rows = g.routes()
+	g.rows, g.unaudited = g.routes(), map[string]bool{}
 	for i := range g.rows {
 		row := &g.rows[i]
 		m.add(row.op)
 		row.public = row.public || (row.level == request.Scrape && cfg.PublicMetrics)
-		row.quiet = row.public || row.identify != nil
+		g.unaudited[row.op] = row.public || row.identify != nil
 		if row.public {
 			row.identify = later
 		} else if row.identify == nil {
@@ -97,7 +99,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	g.endpoints = []request.Endpoint{
 		g.websites.Endpoint(), g.bucketTagsAPI(), g.minIO.Endpoint(), g.minIO.MetricsEndpoint(), g.iamAPI(),
 	}
-	g.outcomes = []func(*frontend.Writer, *request.Request, time.Duration){
+	g.outcomes = []func(*request.Outcome){
 		g.count, endSpan, g.logRequest, g.accessLogs.AddRequest, g.audit, g.minIO.AddRequest,
 	}
 	g.selectors = selectors(g.rows)
@@ -119,14 +121,16 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveRequest does what all requests have in common: admit, route, respond, log. b is nil for
 // a request without a body.
 func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *frontend.Body) {
+	id := frontend.NewRequestID()
+	w := g.admission.NewWriter(hw, hr, id)
+	outcome := &request.Outcome{Response: w}
 	r := &request.Request{
-		Request: hr, Received: hr, ID: frontend.NewRequestID(), Start: time.Now(), Incoming: b,
-		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Shed: g.metrics.shed,
+		Request: hr, Received: hr, ID: id, Start: time.Now(), Incoming: b, Writer: w, Record: outcome,
+		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Shed: g.metrics.shed, Budget: new(authz.Budget),
 	}
-	w := g.admission.NewWriter(hw, hr, r.ID)
-	r.Writer = w
+	outcome.Request = r
 	w.Isolate = g.cfg.Secure && g.hasConsole(r.Client.Host)
-	defer g.finish(w, r)
+	defer g.finish(outcome)
 	ticket, err := g.admission.Enter(hr)
 	if err != nil {
 		g.metrics.shed.Inc()
@@ -137,7 +141,7 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 	defer g.leave(ticket)
 	r.Ticket, w.Ticket = ticket, ticket
 	ctx, span := tracing.Begin(rpc.WithRequestID(hr.Context(), r.ID), g.cfg.Traces, hr.Header)
-	r.Span = span
+	outcome.Span = span
 	r.Request = hr.WithContext(context.WithValue(ctx, requestKey{}, r))
 	r.Host = r.Client.Host
 	if b != nil {
@@ -165,7 +169,7 @@ func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Reso
 	if err != nil {
 		return cmp.Or(g.access.Authenticate(r), err)
 	}
-	r.Op, r.Action, r.Quiet = row.op, row.action, row.quiet
+	r.Op, r.Action = row.op, row.action
 	return g.perform(w, r, row, on)
 }
 
@@ -225,8 +229,8 @@ func (g *gateway) leave(t *frontend.Ticket) {
 }
 
 // finish is deferred. It turns a panic into a 500 response, and updates metrics and logs.
-func (g *gateway) finish(w *frontend.Writer, r *request.Request) {
-	broken := false
+func (g *gateway) finish(o *request.Outcome) {
+	r, w, broken := o.Request, o.Response, false
 	if p := recover(); p != nil {
 		broken = w.Status != 0
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares
@@ -235,9 +239,9 @@ func (g *gateway) finish(w *frontend.Writer, r *request.Request) {
 			g.reply(w, r, s3err.InternalError)
 		}
 	}
-	took := time.Since(r.Start)
+	o.Took = time.Since(r.Start)
 	for _, note := range g.outcomes {
-		note(w, r, took)
+		note(o)
 	}
 	if broken || w.Abort {
 		r.Incoming.Abort()
@@ -247,7 +251,7 @@ func (g *gateway) finish(w *frontend.Writer, r *request.Request) {
 // reply sends the error response. If part of another response has been sent already, it breaks
 // the connection instead.
 func (g *gateway) reply(w *frontend.Writer, r *request.Request, err error) {
-	r.Err = err
+	r.Record.Failed(err)
 	if w.Status != 0 {
 		w.Abort = true
 		return

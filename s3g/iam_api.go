@@ -56,13 +56,13 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	}
 	q := &iam.Request{ID: r.ID, Form: form, ConditionKeys: &access.ConditionKeys{R: r}, Open: !g.cfg.Secure}
 	if err := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:])); err != nil {
-		r.Err = err
+		r.Record.Failed(err)
 		iam.WriteError(w, r.ID, form.Get("Version"), err)
 		return nil
 	}
 	q.Caller, q.AccessKey, q.Secret = r.Caller, r.Auth.AccessKey, r.Secret
-	r.Err = g.access.IAM.Serve(r.Context(), w, q)
-	r.Caller = q.Caller // also the user of an identity provider, for the audit log
-	r.Verdict = &request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision}
+	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))
+	// Serve also identifies the users of identity providers.
+	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision, Caller: q.Caller})
 	return nil
 }

@@ -8,30 +8,29 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
-	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
 // audit writes the line of the audit log for a request in secure mode: user, action, decision and
 // reason.
-func (g *gateway) audit(w *frontend.Writer, r *request.Request, _ time.Duration) {
-	if !g.cfg.Secure || (r.Quiet && r.Verdict == nil) {
+func (g *gateway) audit(o *request.Outcome) {
+	if !g.cfg.Secure || (o.Verdict == nil && g.unaudited[o.Request.Op]) {
 		return
 	}
-	v := r.Verdict
+	r, v := o.Request, o.Verdict
 	if v == nil { // the request failed before the decision
 		v = &request.Verdict{Resource: r.Bucket}
 		if r.Key != "" {
 			v.Resource += "/" + r.Key
 		}
-		if r.Err != nil {
-			v.Reason = request.Translate(r, r.Err).Code
+		if o.Err != nil {
+			v.Reason = request.Translate(r, o.Err).Code
 		}
 	}
-	user := identity.Anonymous
-	if r.Caller != nil {
-		user = r.Caller.String()
+	user, caller := identity.Anonymous, cmp.Or(v.Caller, r.Caller)
+	if caller != nil {
+		user = caller.String()
 	}
 	decision := "denied"
 	if v.Allowed {
@@ -40,20 +39,21 @@ func (g *gateway) audit(w *frontend.Writer, r *request.Request, _ time.Duration)
 		return
 	}
 	line := g.log.Info().Str("log", "audit").Str("user", user)
-	if r.Caller != nil && r.Caller.WebIdentity != "" {
-		line.Str("web_identity", r.Caller.WebIdentity)
+	if caller != nil && caller.WebIdentity != "" {
+		line.Str("web_identity", caller.WebIdentity)
 	}
 	if v.Reason == s3err.SignatureDoesNotMatch.Code {
 		line.Str("access_key", r.Auth.AccessKey)
 	}
 	line.Str("op", r.Operation()).Str("action", v.Action).Str("resource", v.Resource).
-		Str("decision", decision).Str("reason", v.Reason).Int("status", w.Status).Str("remote", r.Remote()).
-		Str("request_id", r.ID).Msg("audit")
+		Str("decision", decision).Str("reason", v.Reason).Int("status", o.Response.Status).
+		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
 }
 
 // logRequest writes a line of the access log. With AccessLog, or at debug level, it logs every
 // request, otherwise a limited number of server errors.
-func (g *gateway) logRequest(w *frontend.Writer, r *request.Request, took time.Duration) {
+func (g *gateway) logRequest(o *request.Outcome) {
+	r, w := o.Request, o.Response
 	e := g.log.Debug()
 	switch {
 	case w.Status >= http.StatusInternalServerError && w.Status != http.StatusNotImplemented:
@@ -67,7 +67,7 @@ func (g *gateway) logRequest(w *frontend.Writer, r *request.Request, took time.D
 		return
 	}
 	e = e.Str("request_id", r.ID).Str("op", r.Operation()).Str("method", r.Method).
-		Str("path", r.URL.Path).Int("status", w.Status).Int64("bytes", w.Bytes).Dur("took", took).
+		Str("path", r.URL.Path).Int("status", w.Status).Int64("bytes", w.Bytes).Dur("took", o.Took).
 		Str("remote", r.Remote()).Str("caller", r.Auth.AccessKey)
 	if r.URL.RawQuery != "" {
 		e = e.Str("query", redact.Query(r.URL.RawQuery))
@@ -75,25 +75,26 @@ func (g *gateway) logRequest(w *frontend.Writer, r *request.Request, took time.D
 	if w.Abort {
 		e = e.Bool("broken", true)
 	}
-	if r.Err != nil {
-		e = e.Str("error", r.Err.Error())
+	if o.Err != nil {
+		e = e.Str("error", o.Err.Error())
 	}
 	e.Msg("request")
 }
 
 // endSpan completes the trace of the request. As is usual for servers, client errors are not marked
 // as failures.
-func endSpan(w *frontend.Writer, r *request.Request, _ time.Duration) {
-	r.Span.Rename(r.Operation())
-	r.Span.Set("http.request.method", r.Method)
-	r.Span.SetInt("http.response.status_code", w.Status)
-	r.Span.Set("aws.s3.bucket", r.Bucket)
-	r.Span.Set("aws.request_id", r.ID)
+func endSpan(o *request.Outcome) {
+	r, w := o.Request, o.Response
+	o.Span.Rename(r.Operation())
+	o.Span.Set("http.request.method", r.Method)
+	o.Span.SetInt("http.response.status_code", w.Status)
+	o.Span.Set("aws.s3.bucket", r.Bucket)
+	o.Span.Set("aws.request_id", r.ID)
 	if w.Status >= http.StatusInternalServerError || w.Abort {
-		r.Span.End(cmp.Or(r.Err, errBroken))
+		o.Span.End(cmp.Or(o.Err, errBroken))
 		return
 	}
-	r.Span.End(nil)
+	o.Span.End(nil)
 }
 
 // errBroken is the error of a response that is not complete.

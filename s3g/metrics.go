@@ -1,8 +1,6 @@
 package s3g
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
@@ -88,14 +86,15 @@ func (m *metrics) add(op string) {
 }
 
 // count updates the metrics.
-func (g *gateway) count(w *frontend.Writer, r *request.Request, took time.Duration) {
+func (g *gateway) count(o *request.Outcome) {
+	r, w := o.Request, o.Response
 	m := g.metrics.operations[r.Operation()]
 	class := min(w.Status/100, 5)
 	if w.Abort {
 		class = 0
 	}
 	m.byStatus[class].Inc()
-	m.seconds.Observe(took.Seconds())
+	m.seconds.Observe(o.Took.Seconds())
 	g.metrics.sent.Add(float64(w.Bytes))
 	if r.ContentLength > 0 {
 		g.metrics.received.Add(float64(r.ContentLength))

@@ -42,7 +42,6 @@ type row struct {
 	decides string
 	// identify finds out who sends the request; nil: authenticate does, by the signature.
 	identify func(r *request.Request) error
-	quiet    bool // the audit log has requests only if there was a decision
 }
 
 // later is for operations whose handler identifies the caller.

@@ -49,12 +49,14 @@ PutPublicAccessBlock RenameObject RestoreObject SelectObjectContent UpdateBucket
 UpdateBucketMetadataJournalTableConfiguration UpdateObjectEncryption UploadPart UploadPartCopy`
 
 // table returns the route table.
-func table() []row {
+func table() []row { return gatewayWithoutStore().rows }
+
+func gatewayWithoutStore() *gateway {
 	g, err := newGateway(DefaultConfig(), down{}, newMetrics(prometheus.NewRegistry()), zerolog.Nop())
 	if err != nil {
 		panic(err)
 	}
-	return g.rows
+	return g
 }
 
 // Every operation of AWS has a row.
@@ -201,13 +203,14 @@ func TestRoutesDoNotFallThrough(t *testing.T) {
 // Every implemented operation is authorized: its row has an action that policies can name, or its
 // handler authorizes itself.
 func TestRoutesHaveActions(t *testing.T) {
-	for _, r := range table() {
+	g := gatewayWithoutStore()
+	for _, r := range g.rows {
 		switch {
 		case r.handle == nil || r.op == "IAM" || r.op == "MinIOAdmin":
 		case r.public != (r.op == "CORSPreflight" || r.sub == "ozone-signin"): // the latter gives no rights
 			t.Errorf("%s is public: %t", r.op, r.public)
 		case r.public:
-		case r.quiet && r.decides == "" && r.op != "GetMetrics":
+		case g.unaudited[r.op] && r.decides == "" && r.op != "GetMetrics":
 			t.Errorf("%s skips authentication, and its handler does not decide", r.op)
 		case r.action == "s3:ListAllMyBuckets", strings.HasPrefix(r.action, "admin:"): // only identity policies can name these
 		case !authz.Action(r.action):

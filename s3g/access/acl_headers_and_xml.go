@@ -189,7 +189,7 @@ func (a *Control) ignoresACL(r *request.Request, on *request.Resource, b client.
 		r.Header.Get(cannedHeader) == "" || !authz.PublicGrants(grantsOf(acl)) {
 		return false
 	}
-	return !r.May(func() error { return a.AllowNew(r, on, Need{Action: "s3:PutObjectAcl", shares: true}) })
+	return a.AllowNew(r.Unrecorded(), on, Need{Action: "s3:PutObjectAcl", shares: true}) != nil
 }
 
 const bucketOwnerFullControl = "bucket-owner-full-control"

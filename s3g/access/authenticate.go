@@ -122,22 +122,23 @@ func (a *Control) FindCaller(r *request.Request, token string) (*iam.Caller, str
 	return caller, secret, err
 }
 
-// AuthenticateAgain replaces the caller of an endless response with the user or session as it is now, so that
-// the next decision is like that of a new request. It fails if the credentials are no longer valid.
-func (a *Control) AuthenticateAgain(r *request.Request) error {
-	r.Renewed, r.Budget = time.Now(), authz.Budget{}
+// AuthenticateAgain returns the request of an endless response as if it arrived now, with the user or session as it
+// is now. It fails if the credentials are no longer valid.
+func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error) {
+	again := *r
+	again.Start, again.Budget = time.Now(), new(authz.Budget)
 	if !a.Secure || r.Caller == nil {
-		return nil
+		return &again, nil
 	}
 	caller, secret, err := a.FindCaller(r, SecurityToken(r))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if secret != r.Secret {
-		return s3err.AccessDenied.With("The secret of the access key has been replaced.")
+		return nil, s3err.AccessDenied.With("The secret of the access key has been replaced.")
 	}
-	r.Caller = caller
-	return nil
+	again.Caller = caller
+	return &again, nil
 }
 
 // SecurityToken returns the token of temporary credentials, "" if there is none.

@@ -213,7 +213,7 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 func (a *Control) question(r *request.Request, on *request.Resource, n Need) *authz.Question {
 	q := &authz.Question{
 		Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: n.Action, Key: n.Ref.Key,
-		Bucket: AccessBucket(n.Bucket), Shares: n.shares, Budget: &r.Budget, Past: !n.Ref.At.IsZero(),
+		Bucket: AccessBucket(n.Bucket), Shares: n.shares, Budget: r.Budget, Past: !n.Ref.At.IsZero(),
 	}
 	if n.Ref.VersionID != "" && !q.Past {
 		q.Action = authz.WithVersion(n.Action)
@@ -276,12 +276,9 @@ func AccessBucket(b client.Bucket) authz.Bucket {
 	return q
 }
 
-// decided records a decision for the audit log, which shows the first one of the request or, if
-// there is one, the first denial.
+// decided records a decision for the audit log, and returns AccessDenied for a denial.
 func (a *Control) decided(r *request.Request, q *authz.Question, d authz.Decision) error {
-	if r.Verdict == nil || (r.Verdict.Allowed && !d.Allowed) {
-		r.Verdict = &request.Verdict{Action: q.Action, Resource: q.Resource(), Decision: d}
-	}
+	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource(), Decision: d})
 	if !d.Allowed {
 		return s3err.AccessDenied
 	}
@@ -297,7 +294,7 @@ func (a *Control) MayBypass(r *request.Request, on *request.Resource, ref client
 	if !strings.EqualFold(r.Header.Get("X-Amz-Bypass-Governance-Retention"), "true") {
 		return false
 	}
-	return r.May(func() error { return a.Allow(r, on, "s3:BypassGovernanceRetention", ref) })
+	return a.Allow(r.Unrecorded(), on, "s3:BypassGovernanceRetention", ref) == nil
 }
 
 // parsePolicy parses a stored policy, which was checked when it was set. If another version of

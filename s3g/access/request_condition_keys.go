@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"crypto/tls"
 	"maps"
 	"math"
@@ -78,9 +77,9 @@ func (k *ConditionKeys) global(name string) []string {
 	case "aws:referer":
 		return header(r.Header, "Referer")
 	case "aws:currenttime":
-		return []string{cmp.Or(r.Renewed, r.Start).UTC().Format(time.RFC3339)}
+		return []string{r.Start.UTC().Format(time.RFC3339)}
 	case "aws:epochtime":
-		return []string{strconv.FormatInt(cmp.Or(r.Renewed, r.Start).Unix(), 10)}
+		return []string{strconv.FormatInt(r.Start.Unix(), 10)}
 	case "aws:principaltype":
 		return one("Anonymous", r.Caller == nil)
 	case "aws:requestedregion":

@@ -4,12 +4,10 @@ import (
 	"crypto/tls"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
-	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
@@ -18,7 +16,8 @@ import (
 const maxLogHost = 255 // no host name is longer
 
 // AddRequest adds the request to the access log of its bucket, if there is one.
-func (s *Service) AddRequest(w *frontend.Writer, r *request.Request, took time.Duration) {
+func (s *Service) AddRequest(o *request.Outcome) {
+	r, w := o.Request, o.Response
 	if r.Op == "" || (r.Target.Level != request.Bucket && r.Target.Level != request.Object &&
 		r.Target.Level != request.Site) || !s.Wants(r.Bucket) {
 		return
@@ -26,7 +25,7 @@ func (s *Service) AddRequest(w *frontend.Writer, r *request.Request, took time.D
 	line := &Record{
 		Bucket: r.Bucket, Time: r.Start, Requester: requester(r), RequestID: r.ID, Key: r.Key,
 		Operation: Operation(r.Method, r.Target.Sub, r.Target.Level == request.Object, r.Target.Copy),
-		Status:    w.Status, Sent: w.Bytes, ObjectSize: r.Size, Total: took,
+		Status:    w.Status, Sent: w.Bytes, ObjectSize: o.Size, Total: o.Took,
 		Referer: redact.URL(r.Header.Get("Referer")), UserAgent: r.Header.Get("User-Agent"),
 		VersionID: w.Header().Get("X-Amz-Version-Id"),
 		Host:      r.Host[:min(len(r.Host), maxLogHost)],
@@ -34,8 +33,8 @@ func (s *Service) AddRequest(w *frontend.Writer, r *request.Request, took time.D
 	if r.Target.Level == request.Site {
 		line.Operation = "WEBSITE." + r.Method + ".OBJECT"
 	}
-	if r.Err != nil {
-		e := request.Translate(r, r.Err)
+	if o.Err != nil {
+		e := request.Translate(r, o.Err)
 		if e.Is(s3err.NoSuchBucket) {
 			return
 		}
@@ -54,13 +53,13 @@ func (s *Service) AddRequest(w *frontend.Writer, r *request.Request, took time.D
 		line.TLSVersion = strings.Replace(tls.VersionName(r.TLS.Version), "TLS ", "TLSv", 1)
 	}
 	s.Add(line)
-	for _, o := range r.Deleted { // a line for each key, without long headers: a small request could fill the log
+	for _, d := range o.Deletions { // a line for each key, without long headers: a small request could fill the log
 		one := *line
-		one.Operation, one.Key, one.VersionID = "BATCH.DELETE.OBJECT", o.Key, o.VersionID
+		one.Operation, one.Key, one.VersionID = "BATCH.DELETE.OBJECT", d.Key, d.VersionID
 		one.Request, one.Referer, one.UserAgent = "", "", ""
 		one.Status, one.Sent = http.StatusNoContent, 0
-		if o.Err != nil {
-			one.Status, one.ErrorCode = o.Err.Status, o.Err.Code
+		if d.Err != nil {
+			one.Status, one.ErrorCode = d.Err.Status, d.Err.Code
 		}
 		s.Add(&one)
 	}

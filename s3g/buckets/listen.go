@@ -24,7 +24,7 @@ const checkListener = 5 * time.Second
 // It has lines of JSON with the changes of the bucket from now on. The events come from om, so they
 // include changes that were made through other gateways. Lines without events show that the
 // connection works.
-func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
 	filter := client.EventFilter{
 		Events: r.Query["events"], Prefix: r.Query.Get("prefix"), Suffix: r.Query.Get("suffix"),
 	}
@@ -46,13 +46,13 @@ func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Req
 	}
 	w.Header()["Content-Type"] = []string{"text/event-stream"}
 	w.WriteHeader(http.StatusOK)
-	return s.sendEvents(ctx, w, r, on, filter, position, time.Duration(seconds)*time.Second)
+	return s.sendEvents(ctx, w, r, filter, position, time.Duration(seconds)*time.Second)
 }
 
 // sendEvents writes the events after position until ctx is done, om does not respond, or the caller
 // loses the permission to read them.
-func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *request.Request, on *request.Resource,
-	f client.EventFilter, position uint64, ping time.Duration) error {
+func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *request.Request, f client.EventFilter,
+	position uint64, ping time.Duration) error {
 	out := http.NewResponseController(w)
 	if err := out.Flush(); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *requ
 	sent, permitted := time.Now(), time.Now()
 	for {
 		if time.Since(permitted) >= checkListener {
-			if err := s.allowAgain(r, on); err != nil {
+			if err := s.allowAgain(r); err != nil {
 				return err
 			}
 			permitted = time.Now()
@@ -89,10 +89,10 @@ func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *requ
 
 // allowAgain authorizes r again, because its user may have been disabled since the request began,
 // for example.
-func (s *Service) allowAgain(r *request.Request, on *request.Resource) error {
-	if err := s.access.AuthenticateAgain(r); err != nil {
+func (s *Service) allowAgain(r *request.Request) error {
+	r, err := s.access.AuthenticateAgain(r)
+	if err != nil {
 		return err
 	}
-	on.Bucket = nil
-	return s.access.Allow(r, on, r.Action, r.KeyRef())
+	return s.access.Allow(r, new(request.Resource), r.Action, r.KeyRef())
 }

@@ -95,7 +95,6 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 	o := step.Version
 	o.Bucket = b
 	put := putOf(r, &o, step.Replaces)
-	defer func() { r.Verdict, r.Budget = put.Verdict, put.Budget }()
 	if o.DeleteMarker {
 		return s.Access.Allow(put, on, "s3:DeleteObject", put.KeyRef())
 	}

@@ -86,7 +86,7 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	if err != nil {
 		return extended, err
 	}
-	r.Size = extended.Size
+	r.Record.Transferred(extended.Size)
 	h["Etag"] = []string{request.Quote(extended.ETag)}
 	putChecksums(h, digests.Checksums[:1])
 	delete(h, "X-Amz-Checksum-Type")

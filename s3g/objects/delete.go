@@ -47,7 +47,7 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 			return err
 		}
 	}
-	outcomes := make([]request.Deletion, len(req.Objects))
+	deletions := make([]request.Deletion, len(req.Objects))
 	var keys []client.DeleteKey
 	var at []int // position of each of keys
 	for i, o := range req.Objects {
@@ -58,7 +58,7 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		if err == nil {
 			err = s.allowDeletion(r, on, &key)
 		}
-		outcomes[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *o.Key, VersionID: key.VersionID}, Err: err}
+		deletions[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *o.Key, VersionID: key.VersionID}, Err: err}
 		if err == nil {
 			keys, at = append(keys, key), append(at, i)
 		}
@@ -68,15 +68,15 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		return err
 	}
 	for i, res := range results {
-		switch o := &outcomes[at[i]]; {
+		switch o := &deletions[at[i]]; {
 		case res.Err != nil:
 			o.Err = request.Translate(r, res.Err)
 		case res.DeleteMarker:
 			o.DeleteMarker, o.DeleteMarkerVersionID = true, res.VersionID
 		}
 	}
-	r.Deleted = outcomes
-	return request.WriteXML(w, deleteResult(outcomes, req.Quiet))
+	r.Record.Deleted(deletions)
+	return request.WriteXML(w, deleteResult(deletions, req.Quiet))
 }
 
 // allowDeletion decides whether the caller may delete one of the keys, and sets whether it may bypass a lock.
@@ -152,9 +152,9 @@ func deleteKey(o s3xml.ObjectIdentifier) (client.DeleteKey, *s3err.Error) {
 	return key, nil
 }
 
-func deleteResult(outcomes []request.Deletion, quiet bool) *s3xml.DeleteResult {
+func deleteResult(deletions []request.Deletion, quiet bool) *s3xml.DeleteResult {
 	res := new(s3xml.DeleteResult)
-	for _, o := range outcomes {
+	for _, o := range deletions {
 		switch {
 		case o.Err != nil:
 			res.Errors = append(res.Errors, s3xml.DeleteError{Key: o.Key, VersionID: o.VersionID, Code: o.Err.Code,

@@ -68,7 +68,7 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 		s.Buckets.FindCORS(r, on)
 		return o, view{}, err
 	}
-	r.Size = o.Size
+	r.Record.Transferred(o.Size)
 	key, err := s.Encryption.ReaderKey(r, request.CustomerPrefix, &o)
 	if err != nil {
 		return o, view{}, err

@@ -47,7 +47,6 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 	if err != nil {
 		return err
 	}
-	defer func() { r.Verdict, r.Size = put.Verdict, put.Size }() // for the logs
 	if err := s.Access.Allow(put, on, put.Action, put.KeyRef()); err != nil {
 		return err
 	}

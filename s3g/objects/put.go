@@ -63,7 +63,7 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 	if err != nil {
 		return o, err
 	}
-	r.Size = o.Size
+	r.Record.Transferred(o.Size)
 	h["Etag"] = []string{request.Quote(o.ETag)}
 	request.SetNewVersionHeader(h, &o)
 	s.Buckets.SetExpiration(h, r, &o)

@@ -32,22 +32,21 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 	if err != nil {
 		return err
 	}
-	allowed := r.Verdict // to write the new key
 	for range copyAttempts {
-		from, denied := s.allowRename(r, on, src)
-		if denied != nil && (from.Generation != storage.NoGeneration || o.Token == "") {
-			return denied
+		from, err := s.allowRename(r, on, src, o.Token)
+		if err != nil {
+			return err
 		}
 		o.SourceCondition.IfGeneration = from.Generation
-		err = s.Store.RenameObject(r.Context(), src, r.Key, o)
-		switch {
-		case err == nil:
-			if denied != nil { // om knows the client token: the caller has renamed the object before
-				r.Verdict = allowed
-			}
+		if err = s.Store.RenameObject(r.Context(), src, r.Key, o); err == nil {
 			return request.WriteEmpty(w)
-		case denied != nil:
-			return denied
+		}
+		if from.Generation == storage.NoGeneration && o.Token != "" { // it was not a repeated request
+			if err := s.Access.AllowSource(r, on, src, &from, ozerr.KeyNotFound, true); err != nil {
+				return err
+			}
+		}
+		switch {
 		case !errors.Is(err, ozerr.PreconditionFailed):
 			return request.SourceError(src, r, err)
 		case from.Generation == 0 || !s.overwritten(r, src, &from):
@@ -75,22 +74,25 @@ func renameOptions(r *request.Request, on *request.Resource) (o client.RenameOpt
 }
 
 // allowRename decides whether the caller may rename src, and returns the version that the decision is
-// about. In open mode it returns none. If src does not exist, the version has NoGeneration, and the error
-// means that the caller may not know that.
-func (s *Service) allowRename(r *request.Request, on *request.Resource, src client.KeyRef) (client.Object, error) {
+// about. In open mode it returns none. If src does not exist, the version has NoGeneration, and the decision is
+// whether the caller may know that. With a client token, that is left open: the caller may have renamed src before,
+// which only om knows.
+func (s *Service) allowRename(r *request.Request, on *request.Resource, src client.KeyRef,
+	token string) (client.Object, error) {
 	if !s.Access.Secure {
 		return client.Object{}, nil
 	}
 	from, err := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on))
-	if err != nil && !storage.Absent(err) {
+	switch {
+	case storage.Absent(err) && token != "":
+		return client.Object{Generation: storage.NoGeneration}, nil
+	case storage.Absent(err):
+		return client.Object{Generation: storage.NoGeneration}, s.Access.AllowSource(r, on, src, &from, err, true)
+	case err != nil:
 		return from, err
 	}
-	denied := s.Access.AllowSource(r, on, src, &from, err, true)
-	if err != nil {
-		from.Generation = storage.NoGeneration
-	}
-	if err != nil || denied != nil {
-		return from, denied
+	if err := s.Access.AllowSource(r, on, src, &from, nil, true); err != nil {
+		return from, err
 	}
 	if err := s.Access.AllowKeptACL(r, on, &from); err != nil {
 		return from, err

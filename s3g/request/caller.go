@@ -6,7 +6,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/authz"
-	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
 // CallerName returns the user who will own what r creates.
@@ -72,24 +71,4 @@ func (r *Request) OwnerHeader(header string) string {
 		return ""
 	}
 	return r.Caller.Owner
-}
-
-// Verdict is a decision for the audit log.
-type Verdict struct {
-	Action, Resource string
-	authz.Decision
-}
-
-// Deny returns AccessDenied, with the reason for the audit log.
-func (r *Request) Deny(reason string) *s3err.Error {
-	r.Verdict = &Verdict{r.Action, r.Bucket + "/" + r.Key, authz.Decision{Reason: reason}}
-	return s3err.AccessDenied
-}
-
-// May reports whether decide allows something without which the request can go on. So the audit log does not
-// contain the decision.
-func (r *Request) May(decide func() error) bool {
-	before := r.Verdict
-	defer func() { r.Verdict = before }()
-	return decide() == nil
 }

@@ -12,13 +12,11 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/client/snapshotpath"
-	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/s3g/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/forwarded"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
-	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
@@ -27,8 +25,8 @@ import (
 // a body breaks the connection, so that no client takes a truncated body for a complete one.
 type Handler func(w http.ResponseWriter, r *Request, on *Resource) error
 
-// Request is an S3 request. Its context has the caller and the request id. The fields are in the order of the steps
-// that set them. What is looked up for a request is not among them: see Resource.
+// Request is an S3 request. Its context has the caller and the request id. It is complete before the decision: what
+// is looked up for it is a Resource, and how it ends is an Outcome.
 type Request struct {
 	*http.Request
 
@@ -42,7 +40,8 @@ type Request struct {
 	Writer   *frontend.Writer
 	Ticket   *frontend.Ticket // nil before the request has been admitted
 	Incoming *frontend.Body   // nil if empty
-	Span     tracing.Span
+	Budget   *authz.Budget    // for all its decisions
+	Record   Recorder
 
 	// What it addresses.
 	Endpoint *Endpoint  // nil: S3
@@ -57,20 +56,11 @@ type Request struct {
 	// Its row in the route table.
 	Op     string // the name of the operation; "" if there is none
 	Action string // the permission that it needs
-	Quiet  bool   // the audit log has it only if there was a decision
 
 	// Who sends it.
-	Auth    sigv4.Auth
-	Caller  *iam.Caller  // whose signature was verified; nil for anonymous callers and in open mode
-	Secret  string       // of the caller; "" in open mode
-	Renewed time.Time    // when an endless response was last authorized again; zero for others
-	Budget  authz.Budget // for all its decisions
-
-	// How it ends, for the logs. No response depends on these.
-	Verdict *Verdict
-	Err     error      // sent to the client
-	Size    int64      // of the addressed object
-	Deleted []Deletion // of DeleteObjects
+	Auth   sigv4.Auth
+	Caller *iam.Caller // whose signature was verified; nil for anonymous callers and in open mode
+	Secret string      // of the caller; "" in open mode
 }
 
 // Remote returns the address of the client for logs.
@@ -116,12 +106,6 @@ type Endpoint struct {
 	Finds func(r *Request) (bool, error)
 	// Document returns the document of an error, and sets its headers. nil: as in S3
 	Document func(h http.Header, e *s3err.Error, resource, requestID string) []byte
-}
-
-// Deletion is the result for one key of DeleteObjects.
-type Deletion struct {
-	s3xml.Deleted
-	Err *s3err.Error
 }
 
 // Level is the kind of resource that a request addresses.

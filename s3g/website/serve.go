@@ -77,22 +77,23 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, on *request.R
 	if to, ok := config.Route(asked, 0); ok {
 		return sendRedirect(w, to)
 	}
-	page, err := s.findPage(r, on, config.Page(asked.Key))
+	get := withKey(r, config.Page(asked.Key))
+	page, err := s.findPage(get, b)
 	if err != nil {
-		return s.missingPage(w, r, on, config, asked, request.Translate(page.Request, err))
+		return s.missingPage(w, r, b, config, asked, request.Translate(get, err))
 	}
-	r.Key = page.Key // for the logs
+	r.Key = get.Key // the logs name the page
 	return s.sendPage(w, r, page, http.StatusOK)
 }
 
 // missingPage responds to a request for a page that does not exist or is not public. As on AWS, it
 // redirects to the folder with that name if there is one, or as a routing rule for the error says.
-// Otherwise it sends the error page.
-func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, on *request.Resource, config *Config,
+// Otherwise it sends the error page. The audit log has only the decision on the missing page.
+func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, b client.Bucket, config *Config,
 	asked Request, failed *s3err.Error) error {
 	public := failed.Status/100 == 4
 	if public && config.Page(asked.Key) == asked.Key {
-		if _, err := s.findPage(r, on, config.Folder(asked.Key)); err == nil {
+		if _, err := s.findPage(withKey(r, config.Folder(asked.Key)).Unrecorded(), b); err == nil {
 			return sendRedirect(w, Redirect{Status: http.StatusFound, Location: folderPath(asked.Key)})
 		}
 	}
@@ -102,15 +103,16 @@ func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, on *req
 	if !public || config.ErrorPage() == "" {
 		return failed
 	}
-	page, err := s.findPage(r, on, config.ErrorPage())
+	get := withKey(r, config.ErrorPage())
+	page, err := s.findPage(get.Unrecorded(), b)
 	if err != nil {
 		return failed
 	}
-	page.Request.Request = page.Clone(page.Context())
+	get.Request = get.Clone(get.Context())
 	for _, name := range selectingHeaders { // they apply to the missing page
-		delete(page.Header, name)
+		delete(get.Header, name)
 	}
-	return s.sendPage(w, r, page, failed.Status)
+	return s.sendPage(w, get, page, failed.Status)
 }
 
 // folderPath returns the path of a folder. It never begins with two slashes, because a host would
@@ -123,31 +125,29 @@ func folderPath(key string) string {
 	return path
 }
 
-// pageRequest is the request for a page that an anonymous caller could send, with what was looked up for it.
-type pageRequest struct {
-	*request.Request
-	on request.Resource
+// withKey returns the request for another page of the website.
+func withKey(r *request.Request, key string) *request.Request {
+	get := *r
+	get.Key = key
+	return &get
 }
 
-// findPage looks up an object that everyone may read. The audit log has the decision on the first one.
-func (s *Service) findPage(r *request.Request, on *request.Resource, key string) (*pageRequest, error) {
-	page := &pageRequest{new(*r), request.Resource{Bucket: on.Bucket}}
-	page.Key = key
-	err := s.access.Allow(page.Request, &page.on, "s3:GetObject", page.KeyRef())
-	if err == nil {
-		_, err = s.access.Lookup(page.Request, &page.on)
+// findPage looks up the object that r addresses in b, if everyone may read it.
+func (s *Service) findPage(r *request.Request, b client.Bucket) (*request.Resource, error) {
+	page := &request.Resource{Bucket: &b}
+	if err := s.access.Allow(r, page, "s3:GetObject", r.KeyRef()); err != nil {
+		return nil, err
 	}
-	r.Verdict = cmp.Or(r.Verdict, page.Verdict)
+	_, err := s.access.Lookup(r, page)
 	return page, err
 }
 
 // sendPage sends the object that findPage has found, or the redirect that is stored with it.
-func (s *Service) sendPage(w http.ResponseWriter, r *request.Request, page *pageRequest, status int) error {
-	if to := page.on.Found.Object.Meta.Headers[request.RedirectHeader]; to != "" {
+func (s *Service) sendPage(w http.ResponseWriter, r *request.Request, page *request.Resource, status int) error {
+	if to := page.Found.Object.Meta.Headers[request.RedirectHeader]; to != "" {
 		return sendRedirect(w, Redirect{Status: http.StatusMovedPermanently, Location: request.HeaderValue(to)})
 	}
-	defer func() { r.Size = page.Size }() // for the access log
-	return s.objects.SendObject(w, page.Request, &page.on, status)
+	return s.objects.SendObject(w, r, page, status)
 }
 
 func sendRedirect(w http.ResponseWriter, to Redirect) error {

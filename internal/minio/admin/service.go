@@ -94,7 +94,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Re
 	}
 	result, err := c.execute(&op)
 	if c.Action != "" {
-		r.Verdict = &request.Verdict{Action: c.Action, Resource: c.Resource, Decision: c.Decision}
+		r.Record.Decided(request.Verdict{Action: c.Action, Resource: c.Resource, Decision: c.Decision})
 	}
 	if err != nil {
 		return c.failure(err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
-	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
@@ -19,9 +18,7 @@ type stream struct{}
 func trace(*call) (any, error) { return stream{}, nil }
 
 // AddRequest sends a request that has ended to those who follow the requests.
-func (s *Service) AddRequest(w *frontend.Writer, r *request.Request, took time.Duration) {
-	s.followers.add(w, r, took)
-}
+func (s *Service) AddRequest(o *request.Outcome) { s.followers.add(o) }
 
 // EndStreams ends the streams of requests, which would keep the gateway from stopping.
 func (s *Service) EndStreams() { s.followers.end() }
@@ -74,11 +71,11 @@ func (s *followers) end() {
 }
 
 // add sends a request that has ended to the followers.
-func (s *followers) add(w *frontend.Writer, r *request.Request, took time.Duration) {
+func (s *followers) add(o *request.Outcome) {
 	if !s.any.Load() {
 		return
 	}
-	line, err := json.Marshal(traced(w, r, took))
+	line, err := json.Marshal(traced(o))
 	if err != nil {
 		return // there is no such request
 	}
@@ -86,7 +83,7 @@ func (s *followers) add(w *frontend.Writer, r *request.Request, took time.Durati
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for lines, onlyFailed := range s.wanted {
-		if onlyFailed && w.Status < http.StatusBadRequest {
+		if onlyFailed && o.Response.Status < http.StatusBadRequest {
 			continue
 		}
 		select {
@@ -100,11 +97,12 @@ func (s *followers) add(w *frontend.Writer, r *request.Request, took time.Durati
 const ofS3 = 4
 
 // traced returns a request in the form of MinIO's API, without secrets.
-func traced(w *frontend.Writer, r *request.Request, took time.Duration) any {
+func traced(o *request.Outcome) any {
+	r, w, took := o.Request, o.Response, o.Took
 	type object = map[string]any
 	failure := ""
-	if r.Err != nil {
-		failure = r.Err.Error()
+	if o.Err != nil {
+		failure = o.Err.Error()
 	}
 	sent := time.Duration(0)
 	if !w.Started.IsZero() {
@@ -162,10 +160,11 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 
 // stillAllowed decides again whether the caller may perform the operation.
 func (c *call) stillAllowed(op *operation) error {
-	if err := c.Access.AuthenticateAgain(c.received); err != nil {
+	r, err := c.Access.AuthenticateAgain(c.received)
+	if err != nil {
 		return err
 	}
-	again := c.newCall(c.received)
-	_, err := again.execute(op)
+	again := c.newCall(r)
+	_, err = again.execute(op)
 	return again.failure(err)
 }

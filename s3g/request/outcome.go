@@ -1,0 +1,82 @@
+package request
+
+import (
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/tracing"
+	"github.com/mini-ozone/mini-ozone/s3g/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
+)
+
+// Recorder receives what the logs say about a request. It returns nothing, so no response can depend on what an
+// earlier step has recorded.
+type Recorder interface {
+	// Decided records a decision. The audit log shows the first denial or, without one, the first decision.
+	Decided(Verdict)
+	// Transferred records the size in bytes of the object that the request reads or writes.
+	Transferred(size int64)
+	// Deleted records the results of DeleteObjects.
+	Deleted([]Deletion)
+	// Failed records the error that the client gets.
+	Failed(error)
+}
+
+// Verdict is a decision for the audit log.
+type Verdict struct {
+	Action, Resource string
+	authz.Decision
+	Caller *iam.Caller // nil: who signed the request
+}
+
+// Deletion is the result for one key of DeleteObjects.
+type Deletion struct {
+	s3xml.Deleted
+	Err *s3err.Error
+}
+
+// Outcome is how a request has ended. It is the Recorder of the request, and logs and metrics get it after the
+// response.
+type Outcome struct {
+	Request  *Request
+	Response *frontend.Writer
+	Span     tracing.Span
+	Took     time.Duration
+
+	Verdict   *Verdict // nil: the request ended before a decision
+	Size      int64
+	Deletions []Deletion
+	Err       error
+}
+
+// Decided implements Recorder.
+func (o *Outcome) Decided(v Verdict) {
+	if o.Verdict == nil || (o.Verdict.Allowed && !v.Allowed) {
+		o.Verdict = new(v)
+	}
+}
+
+// Transferred implements Recorder.
+func (o *Outcome) Transferred(size int64) { o.Size = size }
+
+// Deleted implements Recorder.
+func (o *Outcome) Deleted(results []Deletion) { o.Deletions = results }
+
+// Failed implements Recorder.
+func (o *Outcome) Failed(err error) { o.Err = err }
+
+// Deny returns AccessDenied, and records the reason for the audit log.
+func (r *Request) Deny(reason string) *s3err.Error {
+	denial := authz.Decision{Reason: reason}
+	r.Record.Decided(Verdict{Action: r.Action, Resource: r.Bucket + "/" + r.Key, Decision: denial})
+	return s3err.AccessDenied
+}
+
+// Unrecorded returns a copy of r for decisions without which the request can go on. The logs do not have them.
+func (r *Request) Unrecorded() *Request {
+	unrecorded := *r
+	unrecorded.Record = new(Outcome)
+	return &unrecorded
+}
