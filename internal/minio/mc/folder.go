@@ -188,10 +188,10 @@ func (s *session) source(p string) (folder, error) {
 // same name.
 func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err error) {
 	f, name, err := s.split(p)
-	if err != nil || name == "" {
+	b, remote := f.(objects)
+	if err != nil || b.key+name == "" {
 		return e, false, err
 	}
-	b, remote := f.(objects)
 	if !remote {
 		info, err := os.Stat(p)
 		if err != nil {
@@ -199,9 +199,12 @@ func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err e
 		}
 		return entry{info.Size(), info.ModTime()}, true, nil
 	}
-	below := minio.ListObjectsOptions{Prefix: b.key + name + "/", Recursive: true, MaxKeys: 1}
+	below := minio.ListObjectsOptions{Prefix: strings.TrimSuffix(b.key+name, "/") + "/", Recursive: true, MaxKeys: 1}
 	for first := range b.ListObjectsIter(ctx, b.bucket, below) {
 		return e, false, first.Err
+	}
+	if name == "" {
+		return e, false, checkEmptySource(f)
 	}
 	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})
 	return entry{info.Size, info.LastModified}, err == nil, err

@@ -3,6 +3,9 @@ package mc
 import (
 	"context"
 	"io"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -62,6 +65,9 @@ func TestRecursiveObject(t *testing.T) {
 	c.must("mv --recursive my/bucket/one my/bucket/c/")
 	c.fails("cp --recursive my/bucket/one dir", "NoSuchKey")
 	c.fails("mv --recursive my/bucket/one dir", "NoSuchKey")
+	c.fails("cp --recursive my/bucket/missing/ dir", "no objects in my/bucket/missing")
+	c.fails("mv --recursive my/bucket/missing/ dir", "no objects in my/bucket/missing")
+	c.must("cp --recursive my/bucket/empty/ dir")
 	want := "a/both/inner a/one both both/inner c/one empty/ "
 	if got := strings.NewReplacer("my/bucket/", "", "\n", " ").Replace(c.must("find my/bucket")); got != want {
 		t.Errorf("the objects are %s", got)
@@ -80,6 +86,52 @@ func TestMirrorKeepsItsSource(t *testing.T) {
 	c.must("mirror --remove dir .")
 	if _, err := os.Stat("dir/file"); err != nil {
 		t.Error(err)
+	}
+}
+
+// Two addresses can lead to one store. Then nothing is moved onto itself, and mirror keeps its source.
+func TestTwoAddressesOfOneStore(t *testing.T) {
+	c := withFiles(t)
+	store, err := url.Parse(c.vars["MC_HOST_my"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(store))
+	defer proxy.Close()
+	c.vars["MC_HOST_also"] = strings.Replace(proxy.URL, "http://", "http://user:password@", 1)
+	for command, refusal := range map[string]string{
+		"mv my/bucket/in/key also/bucket/in/key":   "the same",
+		"mv -r my/bucket also/bucket":              "the target is in the source",
+		"mv -r my/bucket/in/ also/bucket/in/more/": "the target is in the source",
+		"mirror --remove my/bucket/in also/bucket": "",
+	} {
+		c.put("my/bucket/in/key", "content")
+		if refusal == "" {
+			c.must(command)
+		} else {
+			c.fails(command, refusal)
+		}
+		if out, errs, _ := c.run("", "cat my/bucket/in/key"); out != "content" {
+			t.Errorf("after %s: %s", command, errs)
+		}
+	}
+}
+
+// Buckets of two stores can have the same name.
+func TestSameBucketNameInTwoStores(t *testing.T) {
+	c := withFiles(t)
+	c.vars["MC_HOST_other"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
+	c.must("mb other/bucket")
+	c.put("my/bucket/a", "new")
+	c.put("my/bucket/b", "new")
+	c.put("other/bucket/a", "old")
+	c.put("other/bucket/extra", "")
+	c.must("mv my/bucket/a other/bucket/a")
+	c.must("mv -r my/bucket other/bucket")
+	c.contains("cat other/bucket/a other/bucket/b", "newnew")
+	c.must("mirror --remove my/bucket other/bucket")
+	if got := c.must("find my/bucket") + c.must("find other/bucket"); got != "" {
+		t.Errorf("the objects are\n%s", got)
 	}
 }
 

@@ -118,8 +118,10 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		}
 	}
 	if m.remove {
-		if within(to, from, "") { // the files of the source are not extra ones
-			maps.DeleteFunc(there, func(name string, _ entry) bool { return within(from, to, name) })
+		if within(to, from, "") && !within(from, to, "") { // the files of the source are not extra ones
+			maps.DeleteFunc(there, func(name string, _ entry) bool {
+				return within(from, to, name) && oneStore(ctx, to, from, name)
+			})
 		}
 		if err := s.removeExtra(ctx, to, there, m); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -33,8 +34,8 @@ func (s *session) newMoveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if same(from, name, to, newName) { // the copy would be deleted
-				return errors.New("source and target are the same")
+			if same(from, name, to, newName) && oneStore(ctx, from, to, name) { // the copy would be deleted
+				return errors.New("source and target are the same" + unlessTwoStores)
 			}
 			if err := s.copyFile(ctx, args[0], args[1], false, minio.PutObjectOptions{}); err != nil {
 				return err
@@ -49,8 +50,8 @@ func (s *session) newMoveCommand() *cobra.Command {
 func (s *session) moveFolder(ctx context.Context, source, to string) error {
 	all := func(string, entry) bool { return true }
 	return s.eachInFolder(ctx, source, to, all, func(from folder, name string, target folder, newName string) error {
-		if within(from, target, newName) { // the listing would find the copy, and move it again
-			return errors.New("the target is in the source")
+		if within(from, target, newName) && oneStore(ctx, from, target, name) { // the copy would be moved again
+			return errors.New("the target is in the source" + unlessTwoStores)
 		}
 		if err := s.copy(ctx, from, name, target, newName, minio.PutObjectOptions{}); err != nil {
 			return err
@@ -59,7 +60,7 @@ func (s *session) moveFolder(ctx context.Context, source, to string) error {
 	})
 }
 
-// within reports whether a file of the folder to is also in the folder from.
+// within reports whether a file of the folder to is also in the folder from, if both are in one store.
 func within(from, to folder, name string) bool {
 	switch from := from.(type) {
 	case disk:
@@ -71,7 +72,7 @@ func within(from, to folder, name string) bool {
 		return err == nil && filepath.IsLocal(inner)
 	case objects:
 		to, ok := to.(objects)
-		return ok && sameBucket(from, to) && strings.HasPrefix(to.key+name, from.key)
+		return ok && from.bucket == to.bucket && strings.HasPrefix(to.key+name, from.key)
 	}
 	return false
 }
@@ -88,7 +89,7 @@ func absolute(p string) string {
 	}
 }
 
-// same reports whether two names are of the same file or object.
+// same reports whether two names are of the same file or object, if both are in one store.
 func same(from folder, name string, to folder, newName string) bool {
 	switch from := from.(type) {
 	case disk:
@@ -101,14 +102,27 @@ func same(from folder, name string, to folder, newName string) bool {
 		return errA == nil && errB == nil && os.SameFile(a, b)
 	case objects:
 		to, ok := to.(objects)
-		return ok && sameBucket(from, to) && from.key+name == to.key+newName
+		return ok && from.bucket == to.bucket && from.key+name == to.key+newName
 	}
 	return false
 }
 
-// sameBucket reports whether two aliases lead to the same bucket, as far as their URLs show.
-func sameBucket(a, b objects) bool {
-	return a.bucket == b.bucket && address(a.EndpointURL()) == address(b.EndpointURL())
+const unlessTwoStores = " (if these are two stores that cannot be told apart, use cp and rm)"
+
+// oneStore reports whether two folders may be in one store. A store can have many addresses, and S3 has no name for
+// it. So it takes proof that there are two: the other alias lacks the object name of f, or has another one there.
+func oneStore(ctx context.Context, f, other folder, name string) bool {
+	a, remote := f.(objects)
+	b, _ := other.(objects)
+	if !remote || address(a.EndpointURL()) == address(b.EndpointURL()) {
+		return true
+	}
+	there, err := b.StatObject(ctx, a.bucket, a.key+name, minio.StatObjectOptions{})
+	if err != nil {
+		return minio.ToErrorResponse(err).StatusCode != http.StatusNotFound
+	}
+	here, err := a.StatObject(ctx, a.bucket, a.key+name, minio.StatObjectOptions{})
+	return err != nil || (here.ETag == there.ETag && here.LastModified.Equal(there.LastModified))
 }
 
 // address returns the host and port of a URL, with one spelling for this machine.
