@@ -142,6 +142,70 @@ func TestHungDisk(t *testing.T) {
 	}
 }
 
+// A repair whose new log is on a disk that hangs ends, and the next one uses the other disk.
+func TestRepairOntoAHungDisk(t *testing.T) {
+	for _, name := range []string{"abort missing", "abort unhealthy", "finish missing", "finish unhealthy"} {
+		t.Run(name, func(t *testing.T) {
+			s, bad, r := repairOntoBadDisk(t, strings.HasSuffix(name, "unhealthy"))
+			must(t, r.Put(ctx, stored(1, small), source(small)))
+			thaw := make(chan struct{})
+			defer close(thaw)
+			bad.SetHook(func(vfstest.Op) error {
+				s.IsolateHanging(time.Now().Add(time.Hour))
+				<-thaw
+				return nil
+			})
+			if strings.HasPrefix(name, "abort") {
+				_ = r.Put(ctx, stored(2, small), source(small)) // returns when the disk is isolated
+				r.Abort()
+			} else if err := r.Finish(ctx); !errors.Is(err, ozerr.DiskFailed) {
+				t.Fatalf("finish: %v", err)
+			}
+			eventually(t, "the next repair starts", func() bool {
+				r, _ = s.Repair(ctx, 1, unbounded)
+				return r != nil
+			})
+			must(t, r.Put(ctx, stored(1, small), source(small)))
+			must(t, r.Finish(ctx))
+			holds(t, s, block(1, 1), small)
+		})
+	}
+}
+
+// repairOntoBadDisk starts a repair of container 1 whose new log is on the disk bad. The replica is missing, or
+// unhealthy and on the other disk.
+func repairOntoBadDisk(t *testing.T, unhealthy bool) (s *store.Set, bad *vfstest.Fault, r *store.Repair) {
+	good, bad := vfstest.NewFault(vfstest.NewMem(0), nil), vfstest.NewFault(vfstest.NewMem(0), nil)
+	opt := store.DefaultOptions()
+	opt.MinFree = 0
+	s, err := store.Open([]store.Disk{{Dir: "/a", FS: good}, {Dir: "/b", FS: bad}}, opt)
+	must(t, err)
+	t.Cleanup(func() { _ = s.Close(ctx) }) // fails on the bad disk
+	has := func(f *vfstest.Fault, suffix string) bool {
+		_, errA := f.Open("/a/containers/0000000000000001" + suffix)
+		_, errB := f.Open("/b/containers/0000000000000001" + suffix)
+		return errA == nil || errB == nil
+	}
+	if unhealthy {
+		keep(t, s, block(1, 1), small)
+		if has(bad, ".log") {
+			good, bad = bad, good
+		}
+		good.SetHook(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync {
+				return errors.New("only this file fails")
+			}
+			return nil
+		})
+		_ = s.Write(ctx, commitReq(block(1, 2), 0, small, small), small)
+		good.SetHook(nil)
+	}
+	for r = begin(t, s, 1); !has(bad, ".new"); r = begin(t, s, 1) { // the disk is picked at random
+		r.Abort()
+	}
+	return s, bad, r
+}
+
 // Close returns when its context ends, even if a disk hangs and has not been isolated yet. The
 // other disk gets its checkpoints.
 func TestCloseWithAHungDisk(t *testing.T) {

@@ -192,23 +192,23 @@ func (r *Repair) finish(ctx context.Context) error {
 }
 
 func (r *Repair) fail(err error) error {
-	r.abort()
+	r.Abort()
 	return err
 }
 
-// Abort ends the repair without Finish. Changes made in place remain; a new log is removed.
+// Abort ends the repair without Finish. Changes made in place remain; a new log is removed. On a disk that
+// hangs it stays until the next start, and the next repair uses another disk.
 func (r *Repair) Abort() {
-	if r.to.disk.responds() == nil {
-		_ = r.to.disk.do(context.Background(), func() error { r.abort(); return nil })
-	}
-}
-
-func (r *Repair) abort() {
-	if r.WritesNewLog() && r.to.isBuilding() {
-		if err := r.s.discardRewrite(r.to); err != nil {
+	if r.WritesNewLog() && r.to.isBuilding() && r.to.disk.responds() == nil {
+		if err := r.to.disk.do(context.Background(), func() error { return r.s.discardRewrite(r.to) }); err != nil {
 			r.s.opt.Log.Warn().Err(err).Uint64("container", r.to.id).Msg("removing an unfinished log")
 		}
 	}
+	r.s.mu.Lock()
+	if r.s.building[r.to.id] == r.to {
+		delete(r.s.building, r.to.id)
+	}
+	r.s.mu.Unlock()
 	if r.old != nil {
 		r.old.endRepair()
 	}

@@ -42,11 +42,6 @@ func (s *Set) nextBorn(old *container) uint64 {
 
 // discardRewrite removes a new log that will not be used.
 func (s *Set) discardRewrite(c *container) error {
-	s.mu.Lock()
-	if s.building[c.id] == c {
-		delete(s.building, c.id)
-	}
-	s.mu.Unlock()
 	c.appendLock <- struct{}{} // free soon: a new log has no clients
 	defer c.unlockAppend()
 	s.retire(c, ozerr.New(ozerr.ContainerNotFound, "the new log of container %d was discarded", c.id))
