@@ -120,6 +120,7 @@ const (
 	errFolder      = problem("Is a directory")
 	errNoFolder    = problem("Is not a directory")
 	errNotEmpty    = problem("Directory is not empty")
+	errAborted     = problem("Delete aborted at user request.")
 	errTooHigh     = problem("Cannot create file under root or volume.")
 	errOtherBucket = problem("Keys cannot move to another bucket; use -cp and -rm")
 )

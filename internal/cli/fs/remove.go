@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/cli"
@@ -30,7 +31,7 @@ func remove(ctx context.Context, f *files, given flags, args []string) error {
 			f.failed(err)
 		}
 		for _, entry := range found {
-			if err := f.remove(ctx, entry, given.has("r", "R")); err != nil {
+			if err := f.remove(ctx, entry, given); err != nil {
 				f.failed(err)
 				continue
 			}
@@ -42,7 +43,10 @@ func remove(ctx context.Context, f *files, given flags, args []string) error {
 	return nil
 }
 
-func (f *files) remove(ctx context.Context, entry file, recursive bool) error {
+// safeLimit is how many files -safely deletes without asking: the default of Hadoop.
+const safeLimit = 100
+
+func (f *files) remove(ctx context.Context, entry file, given flags) error {
 	switch {
 	case entry.Volume == "":
 		return errors.New("the root cannot be deleted")
@@ -51,12 +55,20 @@ func (f *files) remove(ctx context.Context, entry file, recursive bool) error {
 	case entry.Key == "":
 		return fmt.Errorf(`%s is a bucket; use "ozone sh bucket delete -r %s/%s"`,
 			entry.place, entry.Volume, entry.Bucket)
-	case entry.folder && !recursive:
+	case entry.folder && !given.has("r", "R"):
 		return named(entry.place, errFolder)
 	}
 	names, _, err := f.keysOf(ctx, entry)
 	if err != nil {
 		return err
+	}
+	if given.has("safely") && len(names) > safeLimit {
+		fmt.Fprintf(f.session.Err, "Proceed deleting %d files? (Y or N) ", len(names))
+		var answer string
+		_, _ = fmt.Fscanln(f.session.In, &answer) // no answer means no
+		if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
+			return named(entry.place, errAborted)
+		}
 	}
 	return f.deleteKeys(ctx, entry.BucketRef(), names)
 }

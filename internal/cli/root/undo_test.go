@@ -38,7 +38,13 @@ func TestUndoOfManyKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	ozone("sh snapshot create vol1/many full", "", "")
-	ozone("fs -rm -r /vol1/many/dir", "", "")
+	for _, answer := range []string{"", "n\n"} {
+		r := runWith(c, answer, "fs", "-rm", "-r", "-safely", "/vol1/many/dir")
+		if r.code != 1 || !strings.Contains(r.err, "Proceed deleting 1100 files?") {
+			t.Fatalf("-safely, answered %q: %v", answer, r)
+		}
+	}
+	ozone("fs -rm -r -safely /vol1/many/dir", "Y\n", "Deleted")
 	ozone("sh key put vol1/many/notes -", "new", "")
 	if out := ozone("sh snapshot diff vol1/many full", "", "M\t./notes"); strings.Count(out, "-\t") != 1100 {
 		t.Errorf("the difference has %d deleted keys", strings.Count(out, "-\t"))
