@@ -107,7 +107,7 @@ func same(from folder, name string, to folder, newName string) bool {
 	return false
 }
 
-const unlessTwoStores = " (if these are two stores that cannot be told apart, use cp and rm)"
+const unlessTwoStores = " (if these are two different stores, use cp and rm)"
 
 // oneStore reports whether two folders may be in one store. A store can have many addresses, and S3 has no name for
 // it. So it takes proof that there are two: the other alias lacks the object name of f, or has another one there.
