@@ -137,6 +137,11 @@ func consoleOpen(t *testing.T, ctx context.Context) {
 	b.click("Day")
 	b.sees("This gateway since its start")
 	b.shot("overview")
+	see(t, b.ctx, chromedp.Evaluate[chromedp.Void](`void import('/_console/charts.js').then(({ charts }) => {
+		const Status = { UsedBytes: 12288, History: [{ Time: new Date().toISOString(), UsedBytes: 0 }] };
+		window.drawn = charts({ Load: { Seconds: 10 }, Status }).textContent;
+	})`))
+	b.waits("window.drawn?.includes(%s)", "Used space12 KiB") // as on the card, not as in the last sample
 	withoutVersions(b, s3)
 	b.click("Buckets")
 	removeBucket(b, s3)

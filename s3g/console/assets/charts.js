@@ -41,11 +41,11 @@ function length(load) {
  * Returns the charts of the last hour or day, as GET ?ozone-status returns them, and of the used space. choose
  * is called with the other period.
  */
-export function charts({ Load: hour, Day: day, Status: { History: history } }, ofDay, choose) {
+export function charts({ Load: hour, Day: day, Status: { History: history, UsedBytes: now } }, ofDay, choose) {
   const load = ofDay ? day : hour, full = (load.Requests ?? []).length * load.Seconds >= (ofDay ? 86400 : 3600);
   const perSecond = values => (values ?? []).map(v => v / load.Seconds);
   const requests = perSecond(load.Requests), received = perSecond(load.Received), sent = perSecond(load.Sent);
-  const median = load.Median ?? [], slow = load.Slow ?? [], used = (history ?? []).map(s => s.UsedBytes);
+  const median = load.Median ?? [], slow = load.Slow ?? [], used = [...(history ?? []).map(s => s.UsedBytes), now];
   const last = values => values.at(-1) ?? 0, most = values => Math.max(...values, 0);
   const tab = (label, value) =>
     h('button', { type: 'button', 'aria-pressed': String(value === ofDay), onclick: () => choose(value) }, label);
