@@ -29,7 +29,7 @@ const (
 	failAfter          // UNAVAILABLE, but the call took effect
 	hang               // until ctx ends
 	hangForever        // even after ctx has ended, until the world ends
-	slow               // an answer after a second
+	slow               // a response after a second
 	slower             // after three
 	closedHere         // writes: CLOSED_CONTAINER_IO
 	flipPayload        // reads: a byte differs, the checksums don't
@@ -357,7 +357,7 @@ func (n *fakeNode) Write(ctx context.Context, req *dnpb.WriteRequest, data []byt
 		return err
 	}
 	if f == failAfter {
-		return ozerr.New(ozerr.Unavailable, "the reply was lost")
+		return ozerr.New(ozerr.Unavailable, "the response was lost")
 	}
 	return nil
 }
@@ -420,7 +420,7 @@ func (n *fakeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 		return nil, nil, err
 	}
 	if f == failAfter {
-		return nil, nil, ozerr.New(ozerr.Unavailable, "the reply was lost")
+		return nil, nil, ozerr.New(ozerr.Unavailable, "the response was lost")
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -157,7 +157,7 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 }
 
 // CompleteUpload creates an object from the parts, in order of their numbers. For a day, a
-// repeated call gets the same answer.
+// repeated call gets the same response.
 func (c *Client) CompleteUpload(ctx context.Context, ref UploadRef, parts []Part, o CompleteOptions) (Object, error) {
 	op := &ompb.CompleteUpload{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID,

@@ -28,8 +28,8 @@ type fetcher struct {
 	nextShard int
 }
 
-// answer is the result of a read from one replica.
-type answer struct {
+// response is the result of a read from one replica.
+type response struct {
 	node  *commonpb.Node
 	chunk *chunk // holds the verified bytes
 	list  *unitList
@@ -60,7 +60,7 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 		if round > 0 && !ticks.Sleep(ctx, f.c.cfg.Hiccup) {
 			break
 		}
-		var a answer
+		var a response
 		if a, err = f.round(ctx, p); err == nil {
 			if f.list = a.list; p.encoded() {
 				f.first = a.node
@@ -80,24 +80,24 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 }
 
 // round tries the replicas in turn. If one fails, or is slow, it also tries the next one. The first
-// good answer wins. Each call has its own goroutine, even on the only replica: a datanode in the same
+// good response wins. Each call has its own goroutine, even on the only replica: a datanode in the same
 // process may not return while its disk hangs.
-func (f *fetcher) round(ctx context.Context, p piece) (answer, error) {
+func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	order := f.order(p)
 	if len(order) == 0 {
-		return answer{}, ozerr.New(ozerr.Unavailable, "block %d/%d has no known replica",
+		return response{}, ozerr.New(ozerr.Unavailable, "block %d/%d has no known replica",
 			p.block.GetId().GetContainer(), p.block.GetId().GetLocal())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the other reads
-	answers := make(chan answer, len(order))
+	responses := make(chan response, len(order))
 	progress := newSignal()
 	asked := 0
 	ask := func() {
 		n := order[asked]
 		asked++
 		known := f.list
-		f.c.start(func() { answers <- f.c.ask(ctx, n, p, known, progress.send) })
+		f.c.start(func() { responses <- f.c.ask(ctx, n, p, known, progress.send) })
 	}
 	ask()
 	patience := time.NewTimer(f.c.patience(asked, order))
@@ -105,7 +105,7 @@ func (f *fetcher) round(ctx context.Context, p piece) (answer, error) {
 	var failure *ozerr.Error
 	for failed := 0; failed < len(order); {
 		select {
-		case a := <-answers:
+		case a := <-responses:
 			if a.err == nil {
 				f.slower(p, order[:asked], a.node, failed)
 				return a, nil
@@ -120,18 +120,18 @@ func (f *fetcher) round(ctx context.Context, p piece) (answer, error) {
 			continue
 		case <-patience.C:
 			if asked == len(order) { // a datanode client that ignores its deadline
-				return answer{}, ozerr.New(ozerr.Unavailable, "reading: no replica answered in %v", f.c.cfg.ReadTimeout)
+				return response{}, ozerr.New(ozerr.Unavailable, "reading: no replica answered in %v", f.c.cfg.ReadTimeout)
 			}
 		case <-ctx.Done():
-			return answer{}, ozerr.Ended(ctx, "reading")
+			return response{}, ozerr.Ended(ctx, "reading")
 		}
 		ask()
 		patience.Reset(f.c.patience(asked, order))
 	}
-	return answer{}, failure
+	return response{}, failure
 }
 
-// patience returns how long to wait for an answer before the next replica is tried, or the read
+// patience returns how long to wait for a response before the next replica is tried, or the read
 // is given up.
 func (c *Client) patience(asked int, order []*commonpb.Node) time.Duration {
 	if asked == len(order) {
@@ -156,7 +156,7 @@ func (f *fetcher) slower(p piece, asked []*commonpb.Node, winner *commonpb.Node,
 
 // worse returns the error for the caller after one more replica has failed. It prefers
 // ozerr.Unavailable, so that the caller tries again. before is the previous result, or nil.
-func worse(before *ozerr.Error, a answer) *ozerr.Error {
+func worse(before *ozerr.Error, a response) *ozerr.Error {
 	e := &ozerr.Error{Code: ozerr.CodeOf(a.err), Message: "reading from " + a.node.GetAddress() + ": " + a.err.Error(),
 		Err: a.err}
 	if e.Code == ozerr.Timeout {
@@ -169,9 +169,9 @@ func worse(before *ozerr.Error, a answer) *ozerr.Error {
 }
 
 // ask reads p from one replica and verifies it. It remembers a fault and reports it to om.
-func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, waiting func()) answer {
+func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, waiting func()) response {
 	want := known == nil && p.block.GetBlockLength() > usualUnit
-	var a answer
+	var a response
 	err := Attempt(ctx, c.cfg.ReadTimeout, waiting, func(ctx context.Context) error {
 		if a = c.readVerified(ctx, n, p, known, want); a.err == errNeedList {
 			a = c.readVerified(ctx, n, p, nil, true)
@@ -186,7 +186,7 @@ func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unit
 		if a.chunk != nil {
 			a.chunk.release()
 		}
-		return answer{node: n, err: ozerr.Ended(ctx, "reading")}
+		return response{node: n, err: ozerr.Ended(ctx, "reading")}
 	case err != nil && p.encoded():
 		c.blameEncoded(p, n, err)
 	case err != nil:
@@ -196,7 +196,7 @@ func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unit
 	return a
 }
 
-func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, known *unitList, want bool) answer {
+func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, known *unitList, want bool) response {
 	req := &dnpb.ReadRequest{
 		Block:         p.block.GetId(),
 		Offset:        p.from,
@@ -210,12 +210,12 @@ func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, kn
 	resp, payload, err := c.nodes.Node(n).Read(ctx, req, ch.mem[:room:room])
 	if err != nil {
 		ch.release()
-		return answer{err: err}
+		return response{err: err}
 	}
 	data, list, err := p.verify(resp, payload, known)
 	if err != nil {
 		ch.release()
-		return answer{err: err}
+		return response{err: err}
 	}
 	if &payload[0] != &ch.mem[0] { // the payload is in other memory
 		ch.release()
@@ -223,7 +223,7 @@ func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, kn
 		ch.hold()
 	}
 	ch.data = data
-	return answer{chunk: ch, list: list, next: int(resp.GetNextShard())}
+	return response{chunk: ch, list: list, next: int(resp.GetNextShard())}
 }
 
 // blameRead records why a read failed, and reports a bad replica to om.

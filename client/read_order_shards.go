@@ -16,7 +16,7 @@ import (
 func (p *piece) encoded() bool { return len(p.replicas.GetFirstBlocks()) > 0 }
 
 // home returns the datanode whose shard has the first bytes of p, nil if that is unknown or the container has
-// replicas. om says where a block begins, and each answer where it continues.
+// replicas. om says where a block begins, and each response where it continues.
 func (f *fetcher) home(p piece) *commonpb.Node {
 	first, nodes := p.replicas.GetFirstBlocks(), p.replicas.GetNodes()
 	shard := sort.Search(len(first), func(i int) bool { return first[i] > p.block.GetId().GetLocal() }) - 1

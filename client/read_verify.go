@@ -11,7 +11,7 @@ import (
 )
 
 // usualUnit is the checksum unit of datanodes. A larger block has several checksums, and the
-// first request asks for all of them. If a datanode has a different unit, its answer contains
+// first request asks for all of them. If a datanode has a different unit, its response contains
 // it, and a second request follows if necessary.
 const usualUnit = 256 << 10
 
@@ -22,7 +22,7 @@ type unitList struct {
 	sums []uint32
 }
 
-// errNeedList means that the answer cannot be verified without the checksums of the whole block.
+// errNeedList means that the response cannot be verified without the checksums of the whole block.
 var errNeedList = errors.New("the block's checksum list is needed")
 
 // piece is a range of a stored block: the bytes from..to.
@@ -32,8 +32,8 @@ type piece struct {
 	from, to uint64
 }
 
-// verify checks a datanode's answer. known is the verified list of unit checksums. If it is nil,
-// verify first checks the list in the answer against om's checksum of the block. It returns the
+// verify checks a datanode's response. known is the verified list of unit checksums. If it is nil,
+// verify first checks the list in the response against om's checksum of the block. It returns the
 // requested range of payload, and the verified list.
 func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList) ([]byte, *unitList, error) {
 	unit, start, end := uint64(resp.GetUnit()), resp.GetPayloadOffset(), resp.GetPayloadOffset()+uint64(len(payload))
@@ -81,7 +81,7 @@ func (p *piece) prove(resp *dnpb.ReadResponse) (*unitList, error) {
 	return &unitList{unit: unit, sums: sums}, nil
 }
 
-// payloadRoom returns the size of the answer, which consists of whole units.
+// payloadRoom returns the size of the response, which consists of whole units.
 func (p *piece) payloadRoom() int {
 	from := p.from / usualUnit * usualUnit
 	to := min((p.to+usualUnit-1)/usualUnit*usualUnit, p.block.GetBlockLength())

@@ -27,7 +27,7 @@ func Attempt(ctx context.Context, limit time.Duration, waiting func(), call func
 }
 
 // ProgressMs returns the progress_ms of a request that is sent with a deadline of limit. It
-// leaves time for the answer to arrive.
+// leaves time for the response to arrive.
 func ProgressMs(limit time.Duration) uint32 {
 	return uint32(max(limit*9/10/time.Millisecond, 1))
 }

@@ -231,7 +231,7 @@ func TestOneBadReplicaOnWrite(t *testing.T) {
 					}
 					limit := 40 * time.Second
 					if f == slow {
-						limit = 200 * time.Second // an answer after a second is not a fault
+						limit = 200 * time.Second // a response after a second is not a fault
 					}
 					if d := time.Since(start); d > limit {
 						t.Errorf("three writes took %v", d)

@@ -48,7 +48,7 @@ func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Respo
 
 // sequencer assigns unique ids to mutating requests: a client id and a sequence number. It also
 // knows the sequence number below which all requests were answered or given up, so that om may
-// forget their answers.
+// forget their responses.
 type sequencer struct {
 	client string // random, one per Client
 

@@ -58,9 +58,9 @@ func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough i
 	errs := c.awaitWrites(ctx, begun, len(nodes), enough, results, progress)
 	for i, n := range nodes {
 		switch {
-		case errs[i] == errNoAnswer && ctx.Err() != nil:
+		case errs[i] == errNoResponse && ctx.Err() != nil:
 			failed = append(failed, replicaError{n, ozerr.Ended(ctx, "write to "+n.GetAddress())})
-		case errs[i] == errNoAnswer:
+		case errs[i] == errNoResponse:
 			failed = append(failed, replicaError{n, ozerr.New(ozerr.Timeout, "write to %s: not done after %v",
 				n.GetAddress(), time.Since(begun).Round(time.Millisecond))})
 		case errs[i] != nil:
@@ -73,18 +73,18 @@ func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough i
 	return acked, failed
 }
 
-// writeResult is the answer of the node with the index i.
+// writeResult is the response of the node with the index i.
 type writeResult struct {
 	i   int
 	err error
 }
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
-// awaitWrites returns the errors of n writes, and errNoAnswer for those that it has not waited for.
+// awaitWrites returns the errors of n writes, and errNoResponse for those that it has not waited for.
 func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int, results <-chan writeResult,
 	progress signal) []error {
-	errs := slices.Repeat([]error{errNoAnswer}, n)
+	errs := slices.Repeat([]error{errNoResponse}, n)
 	ended, done := ctx.Done(), 0
 	var patience <-chan time.Time
 	late := time.NewTimer(c.cfg.WriteTimeout + overtime)

@@ -45,7 +45,7 @@ func (u *unused) take() []*commonpb.Block {
 }
 
 // refused handles om's refusal of an object or part, and returns the error for the caller. If
-// the refusal is final, it gives the blocks back: om remembers its answer, so a delayed
+// the refusal is final, it gives the blocks back: om remembers its response, so a delayed
 // repetition of the request cannot use them. After any other error a repetition might, so the
 // blocks stay until their container is fenced.
 func (c *Client) refused(blocks []*commonpb.Block, err error) error {

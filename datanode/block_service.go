@@ -42,7 +42,7 @@ func (s *Server) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*
 }
 
 // payloadIn returns the payload of r, in buf if that is large enough, and releases r.
-func payloadIn(buf []byte, r store.Reply) []byte {
+func payloadIn(buf []byte, r store.Response) []byte {
 	defer r.Release()
 	if len(r.Payload) > 0 && len(buf) > 0 && &r.Payload[0] == &buf[0] {
 		return r.Payload
@@ -51,7 +51,7 @@ func payloadIn(buf []byte, r store.Reply) []byte {
 }
 
 // read answers a request, in mem if that is large enough and the bytes are cached.
-func (s *Server) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r store.Reply, err error) {
+func (s *Server) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r store.Response, err error) {
 	start := time.Now()
 	ctx, span := tracing.Start(ctx, "datanode read")
 	s.requests.Add(1)

@@ -35,7 +35,7 @@ func newGuard(cfg Config, ask func()) *guard {
 	return &guard{now: cfg.Now, requestKeys: ask, changed: make(chan struct{})}
 }
 
-// addKeys adds token keys from a heartbeat reply.
+// addKeys adds token keys from a heartbeat response.
 func (g *guard) addKeys(keys []*dnpb.TokenKey) {
 	if g == nil || !g.keys.Add(keys, g.now()) {
 		return

@@ -31,8 +31,8 @@ func tokenKey(id uint64) *dnpb.TokenKey {
 // knowing returns an om that sends this token key.
 func knowing(key *dnpb.TokenKey) *fakeOM {
 	om := newOM()
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, TokenKeys: []*dnpb.TokenKey{key}}, nil
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, TokenKeys: []*dnpb.TokenKey{key}}, nil
 	})
 	return om
 }
@@ -159,8 +159,8 @@ func TestLateTokenKey(t *testing.T) {
 	id := &commonpb.BlockID{Container: 5, Local: 1}
 	req := &dnpb.WriteRequest{Block: id, Crc32C: crc32c.Sum([]byte("x")), Commit: true, BlockLength: 1, BlockCrc32C: crc32c.Sum([]byte("x")),
 		Token: blocktoken.NewMinter(tokenKey(1)).Write(id, 1, "", time.Now().Add(time.Hour))}
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", TokenKeys: []*dnpb.TokenKey{tokenKey(1)}}, nil
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", TokenKeys: []*dnpb.TokenKey{tokenKey(1)}}, nil
 	})
 	var wg sync.WaitGroup
 	for range 3 {

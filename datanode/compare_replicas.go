@@ -19,7 +19,7 @@ import (
 // datanode starts, and after om restarts, possibly with a different state. A new leader only
 // receives the replicas that are already known to be incomplete.
 //
-// It requests one page at a time from om, and then pauses for as long as the answer took. So om
+// It requests one page at a time from om, and then pauses for as long as the response took. So om
 // keeps half of its time for other work, even if many datanodes start together.
 type comparison struct {
 	s    *Server
@@ -46,24 +46,24 @@ func newComparison(s *Server) *comparison {
 	return &comparison{s: s, wake: make(chan struct{}, 1), due: true, incomplete: map[uint64]bool{}}
 }
 
-// noAnswer records that an om did not answer a heartbeat.
-func (c *comparison) noAnswer() {
+// noResponse records that an om did not answer a heartbeat.
+func (c *comparison) noResponse() {
 	none := !c.s.connected()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.due = c.due || none
 }
 
-// handleReply handles a heartbeat reply of om. A leader that wants a full report does not know
+// handleResponse handles a heartbeat response of om. A leader that wants a full report does not know
 // this datanode, so it has restarted.
-func (c *comparison) handleReply(l *link, reply *dnpb.HeartbeatReply) {
-	if !reply.GetLeader() {
+func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
+	if !response.GetLeader() {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.due = c.due || reply.GetWantFullReport()
-	if now := (leadership{l, reply.GetTerm()}); c.leader != now {
+	c.due = c.due || response.GetWantFullReport()
+	if now := (leadership{l, response.GetTerm()}); c.leader != now {
 		c.leader = now
 		for id := range c.incomplete {
 			c.report(id)

@@ -30,8 +30,8 @@ func TestComparesWhenOMStartsAnew(t *testing.T) {
 		return slices.ContainsFunc(hb.BadBlocks, func(b *dnpb.BadBlock) bool { return b.Block.Container == 1 && b.Block.Local == 0 })
 	}
 	for term := uint64(2); term < 4; term++ {
-		om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-			return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, Term: term, WantFullReport: term == 2 && !hb.FullReport}, nil
+		om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+			return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, Term: term, WantFullReport: term == 2 && !hb.FullReport}, nil
 		})
 		put(t, s, &commonpb.BlockID{Container: 2, Local: term}, data) // makes it send a heartbeat
 		om.until(t, "the incomplete replica", incomplete)

@@ -1,5 +1,5 @@
 // Package datanode implements the server that stores blocks. It serves reads and writes, reports
-// its containers to every om in heartbeats, and carries out the orders in the leader's replies.
+// its containers to every om in heartbeats, and carries out the orders in the leader's responses.
 // om never calls a datanode.
 package datanode
 
@@ -30,7 +30,7 @@ import (
 // OM receives the heartbeats of a datanode. It is an *omclient.OM over the network, or an
 // *om.Server in the same process.
 type OM interface {
-	Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error)
+	Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error)
 }
 
 // Cluster is the cluster that the configured oms belong to. One of them may belong to another cluster, for

@@ -38,17 +38,17 @@ var (
 // fakeOM records heartbeats and answers them as a test specifies.
 type fakeOM struct {
 	mu     sync.Mutex
-	answer func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error)
+	answer func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error)
 	beats  chan *dnpb.Heartbeat
 }
 
 func newOM() *fakeOM {
-	return &fakeOM{beats: make(chan *dnpb.Heartbeat, 1000), answer: func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true}, nil
+	return &fakeOM{beats: make(chan *dnpb.Heartbeat, 1000), answer: func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true}, nil
 	}}
 }
 
-func (o *fakeOM) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+func (o *fakeOM) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	select {
@@ -58,7 +58,7 @@ func (o *fakeOM) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.Heartbe
 	return o.answer(hb)
 }
 
-func (o *fakeOM) answering(f func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error)) {
+func (o *fakeOM) answering(f func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.answer = f
@@ -122,7 +122,7 @@ func commitOf(id *commonpb.BlockID, data, token []byte) *dnpb.WriteRequest {
 
 func TestHeartbeats(t *testing.T) {
 	om, other := newOM(), newOM()
-	other.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+	other.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		return nil, ozerr.New(ozerr.Unavailable, "down")
 	})
 	cfg := config(t)
@@ -140,13 +140,13 @@ func TestHeartbeats(t *testing.T) {
 	if hb.FullReport || hb.Containers[0].Id != 5 || hb.ClusterId != "CID-1" {
 		t.Fatalf("after a write: %v", hb)
 	}
-	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, WantFullReport: !hb.FullReport}, nil
+	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, WantFullReport: !hb.FullReport}, nil
 	})
 	put(t, s, &commonpb.BlockID{Container: 6, Local: 1}, []byte("hello"))
 	// The other om was down when both containers were created. Its first heartbeat lists both.
-	other.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1"}, nil
+	other.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1"}, nil
 	})
 	hb = om.until(t, "the full report that was asked for", func(hb *dnpb.Heartbeat) bool { return hb.FullReport })
 	if len(hb.Containers) != 2 {
@@ -169,7 +169,7 @@ func TestOrders(t *testing.T) {
 		{Id: 12, What: &dnpb.Order_CloseContainer{CloseContainer: &dnpb.CloseContainer{Container: 1}}},
 		{Id: 13}, // of an unknown kind
 	}
-	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		left := orders[:0:0]
 		for _, o := range orders {
 			if !contains(hb.DoneOrders, o.Id) {
@@ -177,7 +177,7 @@ func TestOrders(t *testing.T) {
 			}
 		}
 		orders = left
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, Orders: left}, nil
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, Orders: left}, nil
 	})
 	put(t, s, &commonpb.BlockID{Container: 2, Local: 1}, nil) // a new container causes a heartbeat soon
 	done := map[uint64]bool{}
@@ -215,8 +215,8 @@ func contains(ids []uint64, id uint64) bool {
 func TestOrdersOfAFollowerAreIgnored(t *testing.T) {
 	om := newOM()
 	a := &commonpb.BlockID{Container: 1, Local: 1}
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Orders: []*dnpb.Order{
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Orders: []*dnpb.Order{
 			{Id: 1, What: &dnpb.Order_DeleteBlocks{DeleteBlocks: &dnpb.DeleteBlocks{Blocks: []*commonpb.BlockID{a}}}}}}, nil
 	})
 	s := start(t, config(t), om)
@@ -332,7 +332,7 @@ func TestRestartKeepsIdentityAndBlocks(t *testing.T) {
 // when the leader refuses it, and reports the reason.
 func TestSecondProcessEnds(t *testing.T) {
 	om := newOM()
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		return nil, ozerr.New(ozerr.DuplicateNode, "runs twice, at a:1 and at b:1")
 	})
 	s := start(t, config(t), om)
@@ -358,8 +358,8 @@ func (m *members) Join(id string)                          { m.joined <- id }
 // A datanode ignores an om of another cluster, even if it is the first that a new datanode contacts.
 func TestOneOMOfAnotherCluster(t *testing.T) {
 	foreign, own := newOM(), newOM()
-	foreign.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-2", Leader: true}, nil
+	foreign.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-2", Leader: true}, nil
 	})
 	cfg, joined := config(t), make(chan string, 1)
 	cfg.Cluster = &members{"CID-1", joined}
@@ -374,8 +374,8 @@ func TestOneOMOfAnotherCluster(t *testing.T) {
 		t.Error(err)
 	}
 	// The om is replaced by one of the own cluster, which gets all reports.
-	foreign.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1"}, nil
+	foreign.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1"}, nil
 	})
 	foreign.until(t, "a full report", func(hb *dnpb.Heartbeat) bool { return hb.FullReport && len(hb.Containers) == 1 })
 	select {
@@ -392,8 +392,8 @@ func TestOtherCluster(t *testing.T) {
 	om.until(t, "anything", anyBeat)
 	put(t, s, &commonpb.BlockID{Container: 1, Local: 1}, nil)
 	om.until(t, "the cluster", func(hb *dnpb.Heartbeat) bool { return hb.ClusterId == "CID-1" })
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-2", Leader: true}, nil
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-2", Leader: true}, nil
 	})
 	put(t, s, &commonpb.BlockID{Container: 2, Local: 1}, nil)
 	select {
@@ -551,19 +551,19 @@ func TestConfig(t *testing.T) {
 func TestOMStateSurvivesRestart(t *testing.T) {
 	om, cfg := newOM(), config(t)
 	cfg.Heartbeat = 10 * time.Millisecond
-	answers := []*dnpb.HeartbeatReply{
+	answers := []*dnpb.HeartbeatResponse{
 		{Leader: true, Recovery: 5, Acknowledged: 100},
 		{Leader: true, Recovery: 6, Acknowledged: 91},  // the recovery restored an older state
 		{Leader: true, Recovery: 6, Acknowledged: 90},  // a new leader that has not applied everything yet
 		{Leader: true, Recovery: 5, Acknowledged: 200}, // an om from before the recovery
 	}
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		if len(answers) == 0 {
-			return &dnpb.HeartbeatReply{}, nil
+			return &dnpb.HeartbeatResponse{}, nil
 		}
-		reply := answers[0]
+		response := answers[0]
 		answers = answers[1:]
-		return reply, nil
+		return response, nil
 	})
 	s, err := datanode.Open(cfg, []datanode.OM{om}, zerolog.Nop())
 	if err != nil {

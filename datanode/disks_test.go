@@ -385,8 +385,8 @@ func TestRealFullDisk(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true}, nil
+	om.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true}, nil
 	})
 	if err := store(200); !errors.Is(err, ozerr.DiskFull) {
 		t.Fatalf("without a byte left: %v", err)
@@ -410,8 +410,8 @@ func TestRealFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	om = newOM()
-	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, Orders: []*dnpb.Order{deleted}}, nil
+	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, Orders: []*dnpb.Order{deleted}}, nil
 	})
 	if s, err = datanode.Open(cfg, []datanode.OM{om}, zerolog.Nop()); err != nil {
 		t.Fatal(err)

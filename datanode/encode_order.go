@@ -158,7 +158,7 @@ func (e *encodeSource) open() erasure.Source {
 			Length:        uint64(len(buf)),
 			WantChecksums: true,
 		}
-		var r store.Reply
+		var r store.Response
 		if e.shard != nil {
 			r, err = e.shard.Gather(ctx, req, buf, stream)
 		} else {

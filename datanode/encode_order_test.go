@@ -382,7 +382,7 @@ func TestShardsInSecureMode(t *testing.T) {
 	valid := time.Now().Add(time.Hour)
 	putInTime(t, r.dn[0], commitOf(id, data, om.Write(id, 10_000, "u", valid)), data)
 	r.om.know(1, data)
-	for i := range 3 { // the reply with the order also has the key
+	for i := range 3 { // the response with the order also has the key
 		r.closeContainer(i)
 	}
 	r.logs(nil, 0)

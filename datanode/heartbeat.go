@@ -102,7 +102,7 @@ func (l *link) run(ctx context.Context) {
 			if l.alive.Swap(false) || retry == firstRetry {
 				l.s.log.Warn().Err(err).Msg("no answer from om that this datanode can use")
 			}
-			l.s.compare.noAnswer()
+			l.s.compare.noResponse()
 			wait, poked = retry, nil
 			retry = min(2*retry, lastRetry)
 		case again:
@@ -132,7 +132,7 @@ func (l *link) setRefused(why error) {
 	l.foreign = why
 }
 
-// sendHeartbeat sends one heartbeat and handles the reply. again reports that om wants
+// sendHeartbeat sends one heartbeat and handles the response. again reports that om wants
 // another one at once.
 func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
@@ -143,14 +143,14 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	}
 	foreign := l.refused() != nil
 	hb, now := l.newHeartbeat(node, foreign)
-	reply, err := l.om.Heartbeat(ctx, hb)
+	response, err := l.om.Heartbeat(ctx, hb)
 	if errors.Is(err, ozerr.DuplicateNode) {
 		l.s.fail(err)
 	}
 	if err != nil {
 		return false, err
 	}
-	err = l.s.joinCluster(ctx, l, reply.GetClusterId())
+	err = l.s.joinCluster(ctx, l, response.GetClusterId())
 	if errors.Is(err, errForeignOM) {
 		l.setRefused(err)
 	}
@@ -161,23 +161,23 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 		l.setRefused(nil)
 		return true, nil
 	}
-	l.s.guard.addKeys(reply.GetTokenKeys())
+	l.s.guard.addKeys(response.GetTokenKeys())
 	l.since = now
 	if hb.FullReport {
 		l.lastFull = time.Now()
 	}
-	if reply.GetWantFullReport() {
+	if response.GetWantFullReport() {
 		l.since = 0
 	}
 	l.mu.Lock()
 	l.doneOrders, l.failedOrders = l.doneOrders[len(hb.DoneOrders):], l.failedOrders[len(hb.FailedOrders):]
 	l.mu.Unlock()
-	if reply.GetLeader() && l.s.latest.leader(omState{reply.GetRecovery(), reply.GetAcknowledged()}) {
+	if response.GetLeader() && l.s.latest.leader(omState{response.GetRecovery(), response.GetAcknowledged()}) {
 		l.s.bad.remove(hb.BadBlocks)
-		l.s.orders.add(reply.GetOrders(), l)
+		l.s.orders.add(response.GetOrders(), l)
 	}
-	l.s.compare.handleReply(l, reply)
-	return reply.GetWantFullReport(), nil
+	l.s.compare.handleResponse(l, response)
+	return response.GetWantFullReport(), nil
 }
 
 // newHeartbeat returns the next heartbeat, and the clock up to which it has all changes. An om of another cluster

@@ -15,7 +15,7 @@ func (s *Server) cluster() string {
 	return s.id.cluster
 }
 
-// errForeignOM marks the answer of an om that belongs to another cluster than this datanode: addresses or
+// errForeignOM marks the response of an om that belongs to another cluster than this datanode: addresses or
 // disks were mixed up, or om has lost its metadata.
 var errForeignOM = errors.New("om ignored")
 

@@ -13,11 +13,11 @@ import (
 // answerFunc is an om that answers heartbeats with a function.
 type answerFunc func(*dnpb.Heartbeat) []*dnpb.Order
 
-func (f answerFunc) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-	return &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, Orders: f(hb)}, nil
+func (f answerFunc) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+	return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, Orders: f(hb)}, nil
 }
 
-// TestOrderEndsDuringAHeartbeat: the reply repeats the order, because om does not know yet that it is done. It must
+// TestOrderEndsDuringAHeartbeat: the response repeats the order, because om does not know yet that it is done. It must
 // not be carried out again, which would fail for an encoding.
 func TestOrderEndsDuringAHeartbeat(t *testing.T) {
 	order, last := deleteReplica(), deleteBlock(1)
@@ -45,8 +45,8 @@ func TestOrderEndsDuringAHeartbeat(t *testing.T) {
 		return nil
 	})
 	follower := newOM()
-	follower.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: "CID-1"}, nil
+	follower.answering(func(*dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1"}, nil
 	})
 	cfg := config(t)
 	cfg.Leader, cfg.Heartbeat = log, 20*time.Millisecond

@@ -29,7 +29,7 @@ const (
 
 // readBlock answers a read from a replica, from a shard, or with the help of other datanodes. During a
 // conversion a datanode can have a replica and shards of several generations. A block is the same in all.
-func (s *Server) readBlock(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (store.Reply, error) {
+func (s *Server) readBlock(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (store.Response, error) {
 	r, err := s.set.Read(ctx, req, mem)
 	if err == nil || ctx.Err() != nil || errors.Is(err, ozerr.InProgress) {
 		return r, err
@@ -49,7 +49,7 @@ func (s *Server) readBlock(ctx context.Context, req *dnpb.ReadRequest, mem []byt
 
 // gather answers a read with bytes of other shards. It answers before the client's deadline, and marks errors that
 // are not this datanode's fault, so that the client does not avoid it.
-func (s *Server) gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (store.Reply, error) {
+func (s *Server) gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (store.Response, error) {
 	if ms := req.GetProgressMs(); ms > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
@@ -57,7 +57,7 @@ func (s *Server) gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte) 
 	}
 	id := req.GetBlock().GetContainer()
 	known, ok := s.locations.Get(id)
-	var r store.Reply
+	var r store.Response
 	var err error
 	if ok && time.Since(known.at) < locationAge {
 		if r, err = s.gatherFrom(ctx, known, req, mem); err == nil {
@@ -80,10 +80,11 @@ func (s *Server) gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte) 
 	return r, err
 }
 
-func (s *Server) gatherFrom(ctx context.Context, l location, req *dnpb.ReadRequest, mem []byte) (store.Reply, error) {
+func (s *Server) gatherFrom(ctx context.Context, l location, req *dnpb.ReadRequest,
+	mem []byte) (store.Response, error) {
 	sh, stream, err := s.streamOf(l.info, erasure.ForClient)
 	if err != nil {
-		return store.Reply{}, err
+		return store.Response{}, err
 	}
 	start := time.Now()
 	r, err := sh.Gather(ctx, req, mem, stream)

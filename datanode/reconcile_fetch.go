@@ -99,7 +99,7 @@ type sourceReader struct {
 	node      string
 	w         wantedBlock
 	buf       []byte
-	sums      []uint32 // of the whole block, from the first answer
+	sums      []uint32 // of the whole block, from the first response
 	crc       uint32
 	sourceErr error
 }

@@ -118,7 +118,7 @@ type forNode struct {
 	orders map[uint64]*dnpb.Order
 }
 
-func (f *forNode) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+func (f *forNode) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.leader.mu.Lock()
@@ -146,14 +146,14 @@ func (f *forNode) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.Heartb
 			f.last[hb.Node.Id] = c
 		}
 	}
-	reply := &dnpb.HeartbeatReply{ClusterId: "CID-1", Leader: true, TokenKeys: f.keys}
+	response := &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, TokenKeys: f.keys}
 	if f.restarted == hb.Node.Id {
-		reply.WantFullReport, f.restarted = true, ""
+		response.WantFullReport, f.restarted = true, ""
 	}
 	for _, o := range f.orders {
-		reply.Orders = append(reply.Orders, o)
+		response.Orders = append(response.Orders, o)
 	}
-	return reply, nil
+	return response, nil
 }
 
 // rig has datanodes that communicate over loopback, and a fake om.

@@ -39,7 +39,7 @@ func TestALateOrderToRemoveIsRefused(t *testing.T) {
 	r.om.mu.Lock()
 	r.om.nodes = r.om.nodes[:1]
 	r.om.mu.Unlock()
-	for range 2 { // repeated, as if the answer had been lost
+	for range 2 { // repeated, as if the response had been lost
 		r.do(1, remove())
 	}
 	r.settled(1, "the end of the replica", func(c *dnpb.ContainerReport) bool { return c == nil })

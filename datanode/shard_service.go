@@ -38,7 +38,7 @@ func (s *Server) ReadShard(ctx context.Context, req *dnpb.ReadShardRequest, buf 
 // Served implements erasure.Peer.
 func (s *Server) Served() uint64 { return s.requests.Load() }
 
-func (s *Server) readShard(ctx context.Context, req *dnpb.ReadShardRequest, mem []byte) (r store.Reply, err error) {
+func (s *Server) readShard(ctx context.Context, req *dnpb.ReadShardRequest, mem []byte) (r store.Response, err error) {
 	start := time.Now()
 	if err = s.allowShard(ctx, req.GetNode(), req.GetToken(), req.GetShard(), false); err == nil {
 		r, err = s.set.ReadShard(ctx, req, mem)
@@ -66,8 +66,8 @@ func (s *Server) registerShards(r *rpc.Server) {
 	rpc.Bulk(r, "dn.ReadShard", func(
 		ctx context.Context, req *dnpb.ReadShardRequest, _ []byte,
 	) (*dnpb.ReadShardResponse, rpc.Payload, error) {
-		reply, err := s.readShard(ctx, req, nil)
-		payload := rpc.Payload{Bytes: reply.Payload, Release: reply.Release}
+		response, err := s.readShard(ctx, req, nil)
+		payload := rpc.Payload{Bytes: response.Payload, Release: response.Release}
 		return &dnpb.ReadShardResponse{Served: s.Served()}, payload, err
 	})
 }

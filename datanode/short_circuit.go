@@ -17,7 +17,7 @@ import (
 
 const (
 	// shareTimeout limits a request for a file. Clients connect first, then ask where the
-	// block is, and send the request with the answer.
+	// block is, and send the request with the response.
 	shareTimeout = 10 * time.Second
 	maxShares    = 256 // requests at the same time; further ones are refused
 )

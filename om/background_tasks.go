@@ -51,10 +51,10 @@ func (s *Server) runUpkeep(last *lastRuns) {
 			return err
 		})
 	}
-	if t := s.currentTerm(); t != nil && t.repl.Due(time.Now(), last.repaired) {
+	if t := s.currentTerm(); t != nil && t.repair.Due(time.Now(), last.repaired) {
 		last.repaired = time.Now()
 		s.runTask("repair replicas", func(ctx context.Context, t *leaderState) error {
-			return t.repl.Run(ctx, time.Now(), s.member.Clocks.Lag())
+			return t.repair.Run(ctx, time.Now(), s.member.Clocks.Lag())
 		})
 	}
 }

@@ -87,8 +87,8 @@ func TestLeaderOfBeforeARecoveryEnds(t *testing.T) {
 	n := newNode(t, s, "dn1")
 	n.heartbeat()
 	n.beat.Recovery = 5
-	if reply, err := s.Heartbeat(testContext(t), n.beat); err == nil {
-		t.Errorf("it goes on: %v", reply)
+	if response, err := s.Heartbeat(testContext(t), n.beat); err == nil {
+		t.Errorf("it goes on: %v", response)
 	}
 	if err := <-s.Failed(); !errors.Is(err, raftnode.ErrAbandoned) {
 		t.Errorf("it ends with %v", err)
@@ -124,8 +124,8 @@ func TestOnlyOMFromAnOlderCopy(t *testing.T) {
 
 	cfg.Dir = older
 	s = openServer(t, cfg)
-	if reply, err := s.Heartbeat(testContext(t), n.beat); err == nil {
-		t.Errorf("om goes on with an older directory: %v", reply)
+	if response, err := s.Heartbeat(testContext(t), n.beat); err == nil {
+		t.Errorf("om goes on with an older directory: %v", response)
 	}
 	if err := <-s.Failed(); !errors.Is(err, membership.ErrOutdated) {
 		t.Errorf("it ends with %v", err)

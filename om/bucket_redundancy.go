@@ -54,13 +54,13 @@ func (s *Server) schemeChanged(ctx context.Context, t *leaderState) {
 	if err := t.blocks.CloseLarger(ctx, s.cfg.Repair.EncodeMinSize); err != nil {
 		s.log.Warn().Err(err).Msg("could not close the open containers; they are encoded after they have closed")
 	}
-	t.repl.RunSoon()
+	t.repair.RunSoon()
 }
 
 // encodingReport returns how data are stored as of the last round, nil if this om does not lead.
 func (s *Server) encodingReport() *ompb.EncodingReport {
 	if t := s.currentTerm(); t != nil {
-		return t.repl.Status().Encoding
+		return t.repair.Status().Encoding
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (s *Server) proposeNodeState(ctx context.Context, req *ompb.Request) (resp 
 		})
 		return err
 	})
-	t.repl.RunSoon()
+	t.repair.RunSoon()
 	return resp, err
 }
 

@@ -63,7 +63,7 @@ func wantsTrueDate(t testing.TB, when string, v *ompb.KeyInfo) {
 }
 
 // A clock that is 60 days ahead for a moment must not end the lock of a version, nor expire objects,
-// uploads or the answers for retries. When the clock is correct again, so are the dates of new objects.
+// uploads or the responses for retries. When the clock is correct again, so are the dates of new objects.
 func TestClockJumpDoesNoLastingDamage(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
 	wall := &wallClock{}
@@ -124,8 +124,8 @@ func TestWrongClockDoesNotLead(t *testing.T) {
 		for _, s := range servers {
 			for _, hb := range nodes {
 				hb.TimeNs = time.Now().UnixNano()
-				if reply, err := s.Heartbeat(testContext(t), hb); err == nil && reply.ClusterId != "" {
-					hb.ClusterId = reply.ClusterId
+				if response, err := s.Heartbeat(testContext(t), hb); err == nil && response.ClusterId != "" {
+					hb.ClusterId = response.ClusterId
 				}
 			}
 		}

@@ -45,7 +45,7 @@ type Config struct {
 	Tokens       blocks.TokenConfig // in secure mode
 	Raft         raftnode.Config    // tuning; identity, directory and peers are set by Open
 	TaskInterval time.Duration      // between runs of the leader's background tasks
-	ResultsKept  time.Duration      // how long answers are kept for retries of idle clients
+	ResultsKept  time.Duration      // how long responses are kept for retries of idle clients
 
 	Secure       bool   `conf:"ozone.security.enabled"`
 	ChosenMode   bool   // Secure is set and no default, so the status does not warn of open mode

@@ -70,13 +70,13 @@ func (f *foreignNodes) list(now time.Time) (lines []string) {
 }
 
 // rejectForeignNode answers a datanode of another cluster with the id of this one.
-func (s *Server) rejectForeignNode(hb *dnpb.Heartbeat, ours string) (*dnpb.HeartbeatReply, error) {
+func (s *Server) rejectForeignNode(hb *dnpb.Heartbeat, ours string) (*dnpb.HeartbeatResponse, error) {
 	if s.foreign.add(hb, time.Now()) {
 		s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Str("cluster", hb.ClusterId).
 			Msg("a datanode of another cluster")
 	}
 	s.reported.Store(true)
-	return &dnpb.HeartbeatReply{ClusterId: ours}, nil
+	return &dnpb.HeartbeatResponse{ClusterId: ours}, nil
 }
 
 // isFromCopy reports whether this leader does not believe a datanode that reports newer metadata. It may come from a

@@ -52,8 +52,8 @@ func TestFollowersOfANewCluster(t *testing.T) {
 	g.form()
 	for id, s := range g.servers {
 		g.until(id+" answers the datanode", func() bool {
-			reply, _ := s.Heartbeat(testContext(t), old)
-			return reply.GetClusterId() != "" // a change can come before the cluster has its id
+			response, _ := s.Heartbeat(testContext(t), old)
+			return response.GetClusterId() != "" // a change can come before the cluster has its id
 		})
 		if err := s.checkAbandoned(); !errors.Is(err, ozerr.Unavailable) {
 			t.Errorf("%s: %v", id, err)

@@ -110,23 +110,23 @@ func (g gauges) redundancy() {
 		g.ofLeader("containers",
 			"Containers by health (leader). Open ones are counted only if all their replicas are missing.",
 			prometheus.Labels{"health": string(h)},
-			func(t *leaderState) int { return int(t.repl.Status().ByHealth[string(h)]) })
+			func(t *leaderState) int { return int(t.repair.Status().ByHealth[string(h)]) })
 	}
 	g.ofLeader("unhealthy_replicas", "Damaged replicas and shards on living datanodes (leader).", nil,
-		func(t *leaderState) int { return t.repl.UnhealthyReplicas() })
+		func(t *leaderState) int { return t.repair.UnhealthyReplicas() })
 	g.ofLeader("missing_objects",
 		"Objects with a block that no reachable datanode has, at most 100,000 are counted (leader).",
-		nil, func(t *leaderState) int { return t.repl.MissingObjectCount() })
+		nil, func(t *leaderState) int { return t.repair.MissingObjectCount() })
 	g.ofLeader("unknown_containers", "Containers that datanodes report and om does not know (leader).", nil,
-		func(t *leaderState) int { return t.repl.UnknownContainers() })
+		func(t *leaderState) int { return t.repair.UnknownContainers() })
 	g.ofLeader("replication_orders", "Copies, repairs and removals of replicas under way (leader).", nil,
 		func(t *leaderState) int {
-			n, _ := t.repl.Running()
+			n, _ := t.repair.Running()
 			return n
 		})
 	g.ofLeader("replication_bytes", "Bytes of the copies under way, estimated (leader).", nil,
 		func(t *leaderState) int {
-			_, n := t.repl.Running()
+			_, n := t.repair.Running()
 			return int(n)
 		})
 }

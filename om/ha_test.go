@@ -84,10 +84,10 @@ func TestFailOver(t *testing.T) {
 		for _, hb := range beats {
 			for _, s := range alive {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-				reply, err := s.Heartbeat(ctx, hb)
+				response, err := s.Heartbeat(ctx, hb)
 				cancel()
-				if err == nil && reply.ClusterId != "" {
-					hb.ClusterId = reply.ClusterId
+				if err == nil && response.ClusterId != "" {
+					hb.ClusterId = response.ClusterId
 				}
 			}
 		}

@@ -16,13 +16,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxOrders is the largest number of orders in one reply.
+// maxOrders is the largest number of orders in one response.
 const maxOrders = 8
 
 // Heartbeat handles the heartbeat of a datanode ("om.Heartbeat"). Datanodes send it to every om. The
-// leader registers a new or moved datanode in the log before it answers, and adds orders to the reply.
+// leader registers a new or moved datanode in the log before it answers, and adds orders to the response.
 // A datanode of another cluster gets only the id of this cluster.
-func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	if hb.GetNode().GetId() == "" || hb.GetNode().GetAddress() == "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a heartbeat needs the node's id and address")
 	}
@@ -38,7 +38,7 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 	if err := s.admit(ctx, hb); err != nil {
 		return nil, err
 	}
-	if s.view.Late(hb) { // the datanode no longer waits for the answer
+	if s.view.Late(hb) { // the datanode no longer waits for the response
 		return nil, ozerr.New(ozerr.Unavailable, "a newer heartbeat of %s came before this one", hb.Node.Id)
 	}
 	hb = proto.CloneOf(hb) // the view keeps it
@@ -50,7 +50,7 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 }
 
 // leaderHeartbeat registers the datanode if necessary, takes its reports, and gives it orders.
-func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	t, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -73,21 +73,21 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 		t.nodes.SetNode(hb.Node)
 		s.log.Info().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Msg("datanode registered")
 	}
-	reply := &dnpb.HeartbeatReply{ClusterId: t.clusterID, Leader: true, Term: t.term, Recovery: t.recovery,
+	response := &dnpb.HeartbeatResponse{ClusterId: t.clusterID, Leader: true, Term: t.term, Recovery: t.recovery,
 		Acknowledged: s.node.Applied()}
-	reply.WantFullReport = s.view.Heartbeat(hb) // before Done, which may look at the results of the orders
+	response.WantFullReport = s.view.Heartbeat(hb) // before Done, which may look at the results of the orders
 	t.orders.Done(hb.Node.Id, hb.DoneOrders)
 	t.orders.Fail(hb.Node.Id, hb.FailedOrders)
 	if hb.Copying {
-		t.repl.ReportProgress(hb.Node.Id)
+		t.repair.ReportProgress(hb.Node.Id)
 	}
 	for _, b := range hb.BadBlocks {
 		s.badBlock(t, hb.Node.Id, b)
 	}
-	reply.Orders = t.orders.Pending(hb.Node.Id, time.Now(), maxOrders)
-	t.tokens.SignOrders(reply.Orders)
-	reply.TokenKeys, err = s.tokenKeys.Valid()
-	return reply, err
+	response.Orders = t.orders.Pending(hb.Node.Id, time.Now(), maxOrders)
+	t.tokens.SignOrders(response.Orders)
+	response.TokenKeys, err = s.tokenKeys.Valid()
+	return response, err
 }
 
 // compareLogs returns an error if a datanode has followed a leader with changes that this one lacks. Then this om
@@ -126,12 +126,12 @@ func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).Str("node", node).Str("reason", b.Reason)
 	if b.GetBlock().GetLocal() == 0 {
 		log.Msg("incomplete replica reported")
-		t.repl.ReportIncomplete(b.GetBlock().GetContainer())
+		t.repair.ReportIncomplete(b.GetBlock().GetContainer())
 		return
 	}
 	log.Uint64("local", b.Block.Local).Msg("bad block reported")
 	s.metrics.badBlocks.Inc()
-	t.repl.ReportBadBlock(node, b.Block)
+	t.repair.ReportBadBlock(node, b.Block)
 }
 
 // admit refuses a second process of a datanode. Only the leader returns DuplicateNode, which ends that
@@ -151,7 +151,7 @@ func (s *Server) admit(ctx context.Context, hb *dnpb.Heartbeat) error {
 
 // followerHeartbeat updates the view, so that it is complete when this om becomes the leader. It leaves
 // out datanodes that the leader has not registered yet, because containers cannot be placed on them.
-func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
+func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	var id string
 	var registered bool
 	var recovery uint64
@@ -168,11 +168,11 @@ func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, er
 	if registered || hb.Recovery <= recovery { // see isFromCopy
 		s.member.Heard(hb, recovery)
 	}
-	reply := &dnpb.HeartbeatReply{ClusterId: id, WantFullReport: true}
+	response := &dnpb.HeartbeatResponse{ClusterId: id, WantFullReport: true}
 	if registered {
 		s.reported.Store(true)
-		reply.WantFullReport = s.view.Heartbeat(hb)
+		response.WantFullReport = s.view.Heartbeat(hb)
 	}
-	reply.TokenKeys, err = s.tokenKeys.Valid()
-	return reply, err
+	response.TokenKeys, err = s.tokenKeys.Valid()
+	return response, err
 }

@@ -137,14 +137,14 @@ func newNode(t testing.TB, s *Server, id string) *fakeNode {
 }
 
 // heartbeat sends a heartbeat with the orders done since the last one, and carries out the new orders.
-func (n *fakeNode) heartbeat() *dnpb.HeartbeatReply {
+func (n *fakeNode) heartbeat() *dnpb.HeartbeatResponse {
 	n.t.Helper()
-	reply, err := n.s.Heartbeat(testContext(n.t), n.beat)
+	response, err := n.s.Heartbeat(testContext(n.t), n.beat)
 	if err != nil {
 		n.t.Fatalf("heartbeat of %s: %v", n.beat.Node.Id, err)
 	}
-	n.beat.ClusterId, n.beat.DoneOrders, n.beat.FailedOrders = reply.ClusterId, nil, nil
-	for _, o := range reply.Orders {
+	n.beat.ClusterId, n.beat.DoneOrders, n.beat.FailedOrders = response.ClusterId, nil, nil
+	for _, o := range response.Orders {
 		n.taken = append(n.taken, o)
 		if n.lazy {
 			continue
@@ -172,7 +172,7 @@ func (n *fakeNode) heartbeat() *dnpb.HeartbeatReply {
 		}
 		n.beat.DoneOrders = append(n.beat.DoneOrders, o.Id)
 	}
-	return reply
+	return response
 }
 
 func (n *fakeNode) report(container uint64, state dnpb.ContainerState, used uint64) {

@@ -24,7 +24,7 @@ func TestSecondProcessOfADatanode(t *testing.T) {
 		hb := &dnpb.Heartbeat{Node: &commonpb.Node{Id: "dn1", Address: address}, Process: number, FullReport: true}
 		return func() error {
 			hb.Sequence++
-			return c.Call(testContext(t), "om.Heartbeat", hb, &dnpb.HeartbeatReply{})
+			return c.Call(testContext(t), "om.Heartbeat", hb, &dnpb.HeartbeatResponse{})
 		}, func() { c.Close() }
 	}
 	registered := func(want string) {

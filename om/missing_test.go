@@ -58,7 +58,7 @@ func TestMissingObjects(t *testing.T) {
 	until(t, all, "the objects are listed", func() bool {
 		return slices.Equal(missingKeys(t, s), []string{"copy 1", "copy 2", "x"})
 	})
-	until(t, all, "the objects are counted", func() bool { return s.currentTerm().repl.MissingObjectCount() == 3 })
+	until(t, all, "the objects are counted", func() bool { return s.currentTerm().repair.MissingObjectCount() == 3 })
 	if o := listMissing(t, s)[0]; o.Volume != "s3u" || o.Bucket != "bucket" || o.Size != 10 || len(o.Nodes) > 0 {
 		t.Errorf("missing object %v", o)
 	}

@@ -101,8 +101,8 @@ func TestNeedlessRecoveryIsOverruled(t *testing.T) {
 	if _, err := s.Heartbeat(testContext(t), far.beat); !strings.Contains(fmt.Sprint(err), "has been overruled") {
 		t.Errorf("the first heartbeat of dn2: %v", err)
 	}
-	if reply := far.heartbeat(); !reply.Leader || reply.Recovery <= far.beat.Recovery {
-		t.Errorf("the other datanode does not follow this om: %v", reply)
+	if response := far.heartbeat(); !response.Leader || response.Recovery <= far.beat.Recovery {
+		t.Errorf("the other datanode does not follow this om: %v", response)
 	}
 	submit(t, s, &ompb.Request{Op: &ompb.Request_GetVolume{GetVolume: &ompb.GetVolume{Volume: "s3u"}}})
 	select {
@@ -268,14 +268,14 @@ func TestDatanodeWithANewID(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	old := startNodes(t, s, 1)[0]
-	reply, err := s.Heartbeat(testContext(t), &dnpb.Heartbeat{Node: old.beat.Node})
+	response, err := s.Heartbeat(testContext(t), &dnpb.Heartbeat{Node: old.beat.Node})
 	if err != nil {
 		t.Fatal(err)
 	}
 	renamed := newNode(t, s, "renamed")
-	renamed.beat.ClusterId, renamed.beat.Acknowledged = reply.ClusterId, reply.Acknowledged
-	if reply, err := s.Heartbeat(testContext(t), renamed.beat); err != nil || !reply.Leader {
-		t.Errorf("the heartbeat under the new id: %v, %v", reply, err)
+	renamed.beat.ClusterId, renamed.beat.Acknowledged = response.ClusterId, response.Acknowledged
+	if response, err := s.Heartbeat(testContext(t), renamed.beat); err != nil || !response.Leader {
+		t.Errorf("the heartbeat under the new id: %v, %v", response, err)
 	}
 }
 

@@ -34,7 +34,7 @@ type leaderState struct {
 	watch  *fleet.Watch
 	blocks *blocks.Manager
 	tokens *blocks.Tokens
-	repl   *repair.Manager
+	repair *repair.Manager
 }
 
 // leader returns the state of the term in which this om leads, and builds it if necessary.
@@ -122,7 +122,7 @@ func (s *Server) loadTerm(t *leaderState) error {
 	cfg := s.cfg.Repair
 	cfg.Replication, cfg.MinFree, cfg.DeleteGrace, cfg.StaleAfter = s.cfg.Blocks.Replication, s.cfg.Blocks.MinFree,
 		s.cfg.Blocks.DeleteGrace, s.cfg.Placement.StaleAfter
-	t.repl = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
+	t.repair = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
 		t.blocks.ReplicasChanged)
 	return s.node.View(func(tx *table.Txn) error {
 		for _, n := range table.Nodes.Scan(tx, nil, nil) {

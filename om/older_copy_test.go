@@ -113,14 +113,14 @@ func (g *group) heartbeat() {
 		if !g.led.IsZero() {
 			g.beat.LedNs = int64(time.Since(g.led))
 		}
-		reply, err := s.Heartbeat(ctx, g.beat)
+		response, err := s.Heartbeat(ctx, g.beat)
 		cancel()
 		if err != nil {
 			continue
 		}
-		g.beat.ClusterId = reply.ClusterId
-		if reply.Leader && reply.Recovery >= g.beat.Recovery {
-			g.beat.Recovery, g.beat.Acknowledged, g.led = reply.Recovery, reply.Acknowledged, time.Now()
+		g.beat.ClusterId = response.ClusterId
+		if response.Leader && response.Recovery >= g.beat.Recovery {
+			g.beat.Recovery, g.beat.Acknowledged, g.led = response.Recovery, response.Acknowledged, time.Now()
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (s *Server) open() (err error) {
 	}
 	s.member = membership.New(s.ctx, s.memberConfig(), s.log)
 	s.lifecycle = lifecycle.New(s.cfg.Lifecycle, s.log, &s.member.Clocks, s.metrics.registry)
-	// Listen first, so that port 0 gets its number and peers get answers.
+	// Listen first, so that port 0 gets its number and peers get responses.
 	if s.cfg.Address != "" {
 		if s.rpcL, err = net.Listen("tcp", s.cfg.Address); err != nil {
 			return fmt.Errorf("om rpc: %w", err)

@@ -66,13 +66,13 @@ func TestRegistration(t *testing.T) {
 	nodes := startNodes(t, s, 2)
 	cluster := nodes[0].beat.ClusterId
 	if cluster == "" {
-		t.Fatal("no cluster id in the reply")
+		t.Fatal("no cluster id in the response")
 	}
 	foreign := newNode(t, s, "dn9")
 	foreign.beat.ClusterId = "CID-other"
-	reply, err := s.Heartbeat(testContext(t), foreign.beat)
-	if err != nil || !proto.Equal(reply, &dnpb.HeartbeatReply{ClusterId: cluster}) {
-		t.Errorf("a node of another cluster gets more than the cluster's id: %v, %v", reply, err)
+	response, err := s.Heartbeat(testContext(t), foreign.beat)
+	if err != nil || !proto.Equal(response, &dnpb.HeartbeatResponse{ClusterId: cluster}) {
+		t.Errorf("a node of another cluster gets more than the cluster's id: %v, %v", response, err)
 	}
 	if err := s.node.View(func(tx *table.Txn) error {
 		if table.Nodes.Has(tx, []byte("dn9")) {
@@ -99,8 +99,8 @@ func TestRegistration(t *testing.T) {
 		t.Fatalf("after the restart: %v", got)
 	}
 	nodes[0].s = s
-	if reply := nodes[0].heartbeat(); reply.ClusterId != cluster || !reply.Leader {
-		t.Errorf("reply %v, cluster was %s", reply, cluster)
+	if response := nodes[0].heartbeat(); response.ClusterId != cluster || !response.Leader {
+		t.Errorf("response %v, cluster was %s", response, cluster)
 	}
 	if got = list(); got[0].Health != "HEALTHY" || got[0].Capacity != 10<<30 || got[0].Version != "test" {
 		t.Errorf("soft fields %v", got[0])
@@ -231,16 +231,16 @@ func TestOverTheNetwork(t *testing.T) {
 	if !errors.Is(err, ozerr.VolumeNotFound) {
 		t.Errorf("an error over the network: %v", err)
 	}
-	var reply dnpb.HeartbeatReply
+	var response dnpb.HeartbeatResponse
 	beat := newNode(t, s, `<script>alert("x")</script>`).beat
-	if err := c.Call(testContext(t), "om.Heartbeat", beat, &reply); err != nil || reply.ClusterId == "" {
-		t.Errorf("heartbeat %v, %v", &reply, err)
+	if err := c.Call(testContext(t), "om.Heartbeat", beat, &response); err != nil || response.ClusterId == "" {
+		t.Errorf("heartbeat %v, %v", &response, err)
 	}
 	leases(t, s, 1, "ONE")
 	client := &http.Client{Timeout: patience}
 	defer client.CloseIdleConnections()
 	pages := []struct{ path, want string }{
-		{"/", reply.ClusterId}, {"/", "HEALTHY"}, {"/", "OPEN"}, {"/healthz", "ok"}, {"/readyz", "ready"},
+		{"/", response.ClusterId}, {"/", "HEALTHY"}, {"/", "OPEN"}, {"/healthz", "ok"}, {"/readyz", "ready"},
 		{"/metrics", `ozone_om_requests_total{code="VOLUME_NOT_FOUND",op="get_volume"} 1`},
 		{"/metrics", `ozone_om_datanodes{health="HEALTHY"} 1`},
 	}

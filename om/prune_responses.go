@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// pruneResults removes the answers that are kept for retries of clients, once a client has been idle
+// pruneResults removes the responses that are kept for retries of clients, once a client has been idle
 // for Config.ResultsKept. It also removes the results of completed uploads.
 func (s *Server) pruneResults(ctx context.Context, _ *leaderState) error {
 	began := s.node.TermStart()
@@ -23,7 +23,7 @@ func (s *Server) pruneResults(ctx context.Context, _ *leaderState) error {
 
 // idleSince returns the limit for pruneResults: a client whose last request has an earlier time stamp
 // has been idle for longer than kept. now is the time of this leader's clock, and elapsed is the true
-// time since its term began. The answers for retries must not be lost because a clock is a day ahead.
+// time since its term began. The responses for retries must not be lost because a clock is a day ahead.
 // So time stamps of earlier leaders are compared with the latest of them, until this term is older
 // than kept. Later ones are compared with the clock at the beginning of the term.
 func idleSince(began raftnode.TermStart, now time.Time, elapsed, kept time.Duration) time.Time {

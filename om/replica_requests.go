@@ -13,12 +13,12 @@ import (
 
 // replication answers requests for the replication manager.
 func (s *Server) replication(ctx context.Context, t *leaderState, req *ompb.Request) (_ *ompb.Response, err error) {
-	report := t.repl.Status()
+	report := t.repair.Status()
 	switch op := req.Op.(type) {
 	case *ompb.Request_GetReplication:
-		report, err = t.repl.Report(op.GetReplication)
+		report, err = t.repair.Report(op.GetReplication)
 	case *ompb.Request_ControlReplication:
-		err = t.repl.Control(op.ControlReplication)
+		err = t.repair.Control(op.ControlReplication)
 	case *ompb.Request_CloseContainerNow:
 		err = s.closeNow(ctx, t, op.CloseContainerNow.Container)
 	}
@@ -51,7 +51,7 @@ func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb
 		Str("reason", req.Reason).Msg("client reported a bad replica")
 	s.metrics.badReplicas.Inc()
 	if !req.CloseContainer {
-		t.repl.ReportBadBlock(req.NodeId, req.Block)
+		t.repair.ReportBadBlock(req.NodeId, req.Block)
 		return nil
 	}
 	return t.blocks.CloseContainer(ctx, req.GetBlock().GetContainer())

@@ -53,7 +53,7 @@ func TestSecrets(t *testing.T) {
 	if len(made.Secret) != 40 || made.Name != "alice" || !made.HasSecret || made.SealedSecret != nil {
 		t.Fatalf("made %d characters for %s", len(made.Secret), made.Name)
 	}
-	if again := submit(t, s, first).GetUser().Secret; again != made.Secret { // its answer was lost
+	if again := submit(t, s, first).GetUser().Secret; again != made.Secret { // its response was lost
 		t.Error("a retry gets another secret")
 	}
 	wantError(t, s, secretRequest("alice", get, ""), ozerr.SecretAlreadyShown)

@@ -30,7 +30,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	report := t.repl.Status()
+	report := t.repair.Status()
 	f := &status.Facts{
 		Now:          time.Now(),
 		OutOf:        map[string]bool{},
@@ -56,8 +56,8 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if err := s.node.View(func(tx *table.Txn) error { s.describeStore(tx, f); return nil }); err != nil {
 		return nil, err
 	}
-	if t.repl.MissingObjectCount() > 0 {
-		resp, err := t.repl.MissingObjects(ctx, &ompb.ListMissingObjects{Limit: shownMissing})
+	if t.repair.MissingObjectCount() > 0 {
+		resp, err := t.repair.MissingObjects(ctx, &ompb.ListMissingObjects{Limit: shownMissing})
 		if err != nil {
 			return nil, err
 		}
@@ -67,11 +67,11 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		}
 		f.MoreMissing = len(missing.GetNext()) > 0
 	}
-	answer := status.Assess(f)
-	answer.History = s.growth.Samples(shownSamples)
-	copies, bytes := t.repl.Running()
-	answer.Copies, answer.CopyBytes = uint32(copies), bytes
-	return answer, nil
+	response := status.Assess(f)
+	response.History = s.growth.Samples(shownSamples)
+	copies, bytes := t.repair.Running()
+	response.Copies, response.CopyBytes = uint32(copies), bytes
+	return response, nil
 }
 
 // describeStore adds the registered datanodes and the size of all buckets.
@@ -135,23 +135,23 @@ func (s *Server) clusterStatus(ctx context.Context) (*ompb.ClusterStatus, error)
 	if !s.isOpen() {
 		return nil, errors.New(s.member.Status())
 	}
-	answer, err := s.Status(ctx)
+	response, err := s.Status(ctx)
 	if errors.Is(err, ozerr.NotLeader) {
-		answer, err = s.member.LeaderStatus(ctx)
+		response, err = s.member.LeaderStatus(ctx)
 		err = s.member.ExplainNoLeader(err)
 	}
-	return answer, err
+	return response, err
 }
 
 // serveStatus handles /api/status.
 func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
-	answer, err := s.clusterStatus(r.Context())
+	response, err := s.clusterStatus(r.Context())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	answer.History = nil // only charts need it
-	out, err := protojson.MarshalOptions{EmitDefaultValues: true, UseProtoNames: false}.Marshal(answer)
+	response.History = nil // only charts need it
+	out, err := protojson.MarshalOptions{EmitDefaultValues: true, UseProtoNames: false}.Marshal(response)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

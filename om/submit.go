@@ -19,7 +19,7 @@ const requestTimeout = 30 * time.Second
 // Submit answers one request ("om.Submit"). If the response has an error, Submit returns that error.
 // The Detail of NotLeader is the RPC address of the leader. After Unavailable, Timeout and Canceled,
 // the outcome of a change is unknown; a retry with the same client id and sequence gets the first
-// answer. Submit does not change req.
+// response. Submit does not change req.
 func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -42,7 +42,7 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {
-		return s.member.EarlyAnswer(req)
+		return s.member.EarlyResponse(req)
 	}
 	switch op := req.Op.(type) {
 	case nil:
@@ -124,7 +124,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_GetReplication, *ompb.Request_ControlReplication, *ompb.Request_CloseContainerNow:
 		return s.replication(ctx, t, req)
 	case *ompb.Request_ListMissingObjects:
-		return t.repl.MissingObjects(ctx, op.ListMissingObjects)
+		return t.repair.MissingObjects(ctx, op.ListMissingObjects)
 	case *ompb.Request_GetStatus:
 		status, err := s.Status(ctx)
 		return &ompb.Response{Result: &ompb.Response_Status{Status: status}}, err
@@ -155,7 +155,7 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 		if t := s.current.Load(); t != nil {
 			t.blocks.Committed(req)
 			if op := req.GetForgetNode(); op != nil {
-				t.repl.NodeForgotten(op.Node)
+				t.repair.NodeForgotten(op.Node)
 			}
 			if req.GetSetBucket().GetReplicationConfig() != nil {
 				s.schemeChanged(ctx, t)

@@ -28,13 +28,13 @@ func TestTokens(t *testing.T) {
 	s, clk := secureServer(t, dir)
 	defer closeServer(t, s)
 	n := newNode(t, s, "n1")
-	reply := n.heartbeat()
-	if len(reply.TokenKeys) != 1 {
-		t.Fatalf("%d keys", len(reply.TokenKeys))
+	response := n.heartbeat()
+	if len(response.TokenKeys) != 1 {
+		t.Fatalf("%d keys", len(response.TokenKeys))
 	}
 	var keys blocktoken.Keys
-	keys.Add(reply.TokenKeys, clk.now())
-	notOnDisk(t, dir, string(reply.TokenKeys[0].Secret))
+	keys.Add(response.TokenKeys, clk.now())
+	notOnDisk(t, dir, string(response.TokenKeys[0].Secret))
 
 	got := submit(t, s, allocate(2, "ONE")).GetLeases()
 	l := got.Leases[0]
@@ -88,11 +88,11 @@ func TestOrdersHaveTokens(t *testing.T) {
 	if err := s.currentTerm().orders.Give(testContext(t), "n1", order, nil); err != nil {
 		t.Fatal(err)
 	}
-	reply := n.heartbeat()
-	if len(reply.Orders) != 1 {
-		t.Fatalf("%d orders", len(reply.Orders))
+	response := n.heartbeat()
+	if len(response.Orders) != 1 {
+		t.Fatalf("%d orders", len(response.Orders))
 	}
-	token := reply.Orders[0].GetReconcileContainer().Token
+	token := response.Orders[0].GetReconcileContainer().Token
 	use := blocktoken.Use{Block: &commonpb.BlockID{Container: 7}, Container: true}
 	if err := keys.Verify(token, use, clk.now()); err != nil {
 		t.Error(err)
@@ -165,8 +165,8 @@ func TestEveryOMDistributesTheTokenKeys(t *testing.T) {
 		var keys blocktoken.Keys
 		ctx := testContext(t)
 		for tick := time.NewTicker(10 * time.Millisecond); ; {
-			reply, err := s.Heartbeat(ctx, nodes[0])
-			keys.Add(reply.GetTokenKeys(), s.now().Date)
+			response, err := s.Heartbeat(ctx, nodes[0])
+			keys.Add(response.GetTokenKeys(), s.now().Date)
 			if keys.Verify(list[0].Token, blocktoken.Use{Block: list[0].Id, Write: true}, s.now().Date) == nil {
 				break
 			}
@@ -198,7 +198,7 @@ func TestOpenModeHasNoTokens(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	n := newNode(t, s, "n1")
-	if reply := n.heartbeat(); len(reply.TokenKeys) > 0 {
+	if response := n.heartbeat(); len(response.TokenKeys) > 0 {
 		t.Error("keys are distributed")
 	}
 	if got := submit(t, s, allocate(1, "ONE")).GetLeases(); len(got.Leases[0].Token) > 0 || got.TokenValidNs != 0 {

@@ -86,7 +86,7 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 		p.Roles = append(p.Roles, membership.RoleOf(s.withAddress(r)))
 	}
 	if t := s.currentTerm(); t != nil {
-		p.Health = pageHealths(t.repl.Status().ByHealth)
+		p.Health = pageHealths(t.repair.Status().ByHealth)
 	}
 	err := s.node.View(func(tx *table.Txn) error {
 		p.ClusterID = state.ClusterID(tx)

@@ -50,7 +50,7 @@ func (c *Client) Cluster(ctx context.Context) (string, error) {
 	return now.cluster, nil
 }
 
-// findCluster asks the oms for their cluster. Concurrent callers wait for one answer.
+// findCluster asks the oms for their cluster. Concurrent callers wait for one response.
 func (c *Client) findCluster(ctx context.Context) (string, error) {
 	select {
 	case c.choosing <- struct{}{}:
@@ -69,7 +69,7 @@ func (c *Client) findCluster(ctx context.Context) (string, error) {
 	return next.cluster, nil
 }
 
-// confirmCluster asks the oms again in the background. Without an answer, the choice stays.
+// confirmCluster asks the oms again in the background. Without a response, the choice stays.
 func (c *Client) confirmCluster(old *choice) {
 	waiting := *old
 	waiting.at = time.Now()
@@ -158,30 +158,30 @@ func askGroup(ctx context.Context, call rpc.Call) (*ompb.GroupInfo, error) {
 	return resp.GetGroup(), err
 }
 
-// askCluster asks all configured oms for their cluster. After the first answer, it waits for the others no
+// askCluster asks all configured oms for their cluster. After the first response, it waits for the others no
 // longer than Options.SuspectAfter.
 func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
 	defer cancel()
-	type answer struct {
+	type response struct {
 		info *ompb.GroupInfo
 		err  error
 	}
-	answers := make(chan answer, len(c.given))
+	responses := make(chan response, len(c.given))
 	for _, o := range c.given {
 		asking.Go(func() {
-			om := rpc.NewClient(o.addr, c.opts.RPC) // closed at once, because the answer is rarely needed again
+			om := rpc.NewClient(o.addr, c.opts.RPC) // closed at once, because the response is rarely needed again
 			info, err := askGroup(ctx, om.Call)
-			answers <- answer{info, err}
+			responses <- response{info, err}
 			_ = om.Close() // always nil
 		})
 	}
 	var all []*ompb.GroupInfo
 	var failed []error
 	for range c.given {
-		a := <-answers
+		a := <-responses
 		if a.err != nil {
 			failed = append(failed, a.err)
 			continue

@@ -119,7 +119,7 @@ func TestClusterThatNeverServed(t *testing.T) {
 func TestMajorityIsNotOverruled(t *testing.T) {
 	c := newClient(t, Options{}, foreignOM(t).addr, startOM(t, ok).addr, startOM(t, ok).addr)
 	mustAnswer(t, c)
-	c.choose(&choice{cluster: "CID-2"}) // the answer of the only om that is running
+	c.choose(&choice{cluster: "CID-2"}) // the response of the only om that is running
 	if id, err := c.Cluster(t.Context()); err != nil || id != "CID-1" {
 		t.Errorf("the client belongs to %s now, %v", id, err)
 	}

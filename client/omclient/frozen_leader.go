@@ -13,7 +13,7 @@ import (
 const leaderTimeout = 500 * time.Millisecond
 
 // try sends req to o once. A leader that is frozen, or whose disk hangs, never answers, although the
-// others may have elected a new leader long ago. So after each SuspectAfter without an answer, the
+// others may have elected a new leader long ago. So after each SuspectAfter without a response, the
 // other oms are asked. If they follow another leader, the attempt ends with Unavailable, and the address
 // of that leader is the Detail. An om that still leads is only slow, and a retry would make it slower.
 func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Response, error) {
@@ -73,7 +73,7 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	answers := make(chan *ompb.GroupInfo, len(c.given))
+	responses := make(chan *ompb.GroupInfo, len(c.given))
 	asked := 0
 	for _, other := range c.given {
 		if other == o {
@@ -82,13 +82,13 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 		asked++
 		go func() { // ends with leaderTimeout at the latest; the loop below waits for it
 			resp, _ := other.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}})
-			answers <- resp.GetGroup() // nil with an error
+			responses <- resp.GetGroup() // nil with an error
 		}()
 	}
 	var term uint64
 	leader := ""
 	for range asked {
-		info := <-answers
+		info := <-responses
 		if info == nil || info.Leader == "" || info.Term < term {
 			continue
 		}

@@ -48,7 +48,7 @@ func frozenOM(t *testing.T) (addr string, thaw func()) {
 	return l.Addr().String(), thaw
 }
 
-// following is the answer to GetGroup of an om that knows the leader at this address.
+// following is the response to GetGroup of an om that knows the leader at this address.
 func following(term uint64, leader string) func() *ompb.GroupInfo {
 	return func() *ompb.GroupInfo {
 		return &ompb.GroupInfo{ClusterId: "CID-1", Leader: "l", Term: term, Members: []*ompb.Role{{Id: "l", Address: leader}}}

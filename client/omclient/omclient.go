@@ -1,6 +1,6 @@
 // Package omclient submits requests to om over the network. It finds the leader, and retries
-// requests that may be repeated, until it has an answer or the time is up. A mutating request
-// carries a client id and a sequence number, so that om gives a repetition the first answer.
+// requests that may be repeated, until it has a response or the time is up. A mutating request
+// carries a client id and a sequence number, so that om gives a repetition the first response.
 // This package never changes them.
 package omclient
 
@@ -30,7 +30,7 @@ type Options struct {
 	AttemptTimeout time.Duration // for one attempt at one om; 0 means 5 s
 	MinBackoff     time.Duration // between attempts, doubled each time; 0 means 20 ms
 	MaxBackoff     time.Duration // 0 means 250 ms
-	SuspectAfter   time.Duration // without an answer, the other oms are asked who leads; 0 means 500 ms
+	SuspectAfter   time.Duration // without a response, the other oms are asked who leads; 0 means 500 ms
 	// Majority is for servers. They use no om until more than half of the configured ones belong to the same
 	// cluster, because a single one may be of another store. An om that was recovered alone is enough.
 	Majority bool
@@ -66,7 +66,7 @@ type Client struct {
 	wg     sync.WaitGroup // goroutines of suspect and confirmCluster
 
 	asking   sync.Mutex // held while the oms are asked for the leader
-	answered struct {   // the last answer
+	answered struct {   // the last response
 		of     *OM
 		at     time.Time
 		leader string
@@ -124,12 +124,12 @@ func (c *Client) Close() error {
 func (o *OM) Addr() string { return o.addr }
 
 // Heartbeat sends a heartbeat to this om. It does not retry, because the next heartbeat follows soon.
-func (o *OM) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-	var reply dnpb.HeartbeatReply
-	if err := o.beats.Call(ctx, "om.Heartbeat", hb, &reply); err != nil {
+func (o *OM) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+	var response dnpb.HeartbeatResponse
+	if err := o.beats.Call(ctx, "om.Heartbeat", hb, &response); err != nil {
 		return nil, err
 	}
-	return &reply, nil
+	return &response, nil
 }
 
 // Submit sends a request to this om, once. If the om belongs to another cluster than the client, it does

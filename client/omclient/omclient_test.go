@@ -28,7 +28,7 @@ type fakeOM struct {
 	got   []*ompb.Request // without GetGroup
 }
 
-// inCluster is the answer to GetGroup of an om that knows no leader.
+// inCluster is the response to GetGroup of an om that knows no leader.
 func inCluster(id string) func() *ompb.GroupInfo {
 	return func() *ompb.GroupInfo { return &ompb.GroupInfo{ClusterId: id} }
 }
@@ -51,8 +51,8 @@ func startOM(t *testing.T, say func(*ompb.Request) (*ompb.Response, error)) *fak
 		om.got = append(om.got, r)
 		return om.say(r)
 	})
-	rpc.Unary(s, "om.Heartbeat", func(_ context.Context, h *dnpb.Heartbeat) (*dnpb.HeartbeatReply, error) {
-		return &dnpb.HeartbeatReply{ClusterId: h.Version}, nil
+	rpc.Unary(s, "om.Heartbeat", func(_ context.Context, h *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: h.Version}, nil
 	})
 	served := make(chan struct{})
 	go func() {
@@ -95,7 +95,7 @@ func failing(code ozerr.Code, detail string) func(*ompb.Request) (*ompb.Response
 }
 
 // budget is the time after which requests end that cannot succeed. On a busy machine, oms may need much of it for
-// their answers.
+// their responses.
 const budget = 2 * time.Second
 
 func newClient(t *testing.T, o Options, addrs ...string) *Client {
@@ -283,9 +283,9 @@ func TestHeartbeat(t *testing.T) {
 	a, b := startOM(t, ok), startOM(t, ok)
 	c := newClient(t, Options{}, a.addr, b.addr)
 	for _, om := range c.OMs() {
-		reply, err := om.Heartbeat(t.Context(), &dnpb.Heartbeat{Version: "1"})
-		if err != nil || reply.ClusterId != "1" {
-			t.Fatalf("%s: %v, %v", om.Addr(), reply, err)
+		response, err := om.Heartbeat(t.Context(), &dnpb.Heartbeat{Version: "1"})
+		if err != nil || response.ClusterId != "1" {
+			t.Fatalf("%s: %v, %v", om.Addr(), response, err)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			return nil, giveUp(ctx, last, err)
 		}
 		if last == nil || !errors.Is(last, ozerr.NotLeader) || errors.Is(err, ozerr.NotLeader) {
-			last = err // the answer of an om says more than a failed connection to another one
+			last = err // the response of an om says more than a failed connection to another one
 		}
 		leader := c.hinted(err)
 		if leader != nil {
@@ -84,7 +84,7 @@ func neverSent(err error) bool {
 	return errors.As(err, &failed) && failed.Op == "dial"
 }
 
-// giveUp returns the error for the caller when the time is up. It contains the last answer of an
+// giveUp returns the error for the caller when the time is up. It contains the last response of an
 // om, if there was one.
 func giveUp(ctx context.Context, last, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
@@ -92,9 +92,9 @@ func giveUp(ctx context.Context, last, err error) error {
 	}
 	last = cmp.Or(last, err)
 	code := ozerr.CodeOf(last)
-	var answer *ozerr.Error
-	if code == ozerr.NotLeader && errors.As(last, &answer) {
-		return &ozerr.Error{Code: ozerr.Unavailable, Message: answer.Message, Err: last}
+	var response *ozerr.Error
+	if code == ozerr.NotLeader && errors.As(last, &response) {
+		return &ozerr.Error{Code: ozerr.Unavailable, Message: response.Message, Err: last}
 	}
 	return &ozerr.Error{Code: code, Message: fmt.Sprintf("no answer from om in time: %v", last), Err: last}
 }

@@ -35,7 +35,7 @@ type fetch struct {
 	patience Patience
 
 	unasked []int         // shards, in the order in which to ask for them
-	running map[int]bool  // shards that were asked for; true: the answer is late
+	running map[int]bool  // shards that were asked for; true: the response is late
 	results chan result   // of these
 	shards  [][]byte      // of the other shards that were read
 	got     int           // their number
@@ -131,7 +131,7 @@ func (f *fetch) collect(ctx context.Context) (direct bool, err error) {
 	return false, nil
 }
 
-// expectsEnough reports whether the answers that are not late will be enough.
+// expectsEnough reports whether the responses that are not late will be enough.
 func (f *fetch) expectsEnough() bool {
 	expected := f.got
 	for shard, late := range f.running {

@@ -76,7 +76,7 @@ type Set struct {
 	clock *atomic.Uint64 // counts changes; shared with the containers
 
 	checkSoon chan struct{} // receives when the disks should be checked
-	gathered  *buffers      // of replies that wait for other datanodes
+	gathered  *buffers      // of responses that wait for other datanodes
 
 	mu        sync.RWMutex
 	locked    map[uint64]chan struct{} // ids that are being created or removed; closed when done
@@ -247,7 +247,7 @@ func (s *Set) List(req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error
 	return resp, nil
 }
 
-// pageSize returns how many blocks the answer to req may have.
+// pageSize returns how many blocks the response to req may have.
 func pageSize(req *dnpb.ListBlocksRequest) int {
 	return int(min(cmp.Or(req.GetLimit(), 1000), 100_000))
 }

@@ -33,8 +33,8 @@ type disk struct {
 	Disk      // its FS is monitored
 	raw       vfs.FS
 	minFree   uint64
-	buffers   *buffers // of replies to clients
-	forShards *buffers // of reads and writes of shards, for which replies to clients may wait
+	buffers   *buffers // of responses to clients
+	forShards *buffers // of reads and writes of shards, for which responses to clients may wait
 	manifests *lru.Cache[manifestKey, format.Manifest]
 	onFail    func(error)
 	checkSoon chan<- struct{} // receives when the disks should be checked

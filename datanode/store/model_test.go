@@ -253,7 +253,7 @@ func (m *model) forget(c uint64, after time.Duration) (left int) {
 	return left
 }
 
-// again repeats a commit, as a client does after a lost reply, and tries to write a deleted block again.
+// again repeats a commit, as a client does after a lost response, and tries to write a deleted block again.
 func (m *model) again() {
 	if n, ok := m.pick(m.live); ok {
 		_, err := m.step(func() error { return m.set.Write(ctx, commitReq(n.id(), 0, m.live[n], m.live[n]), m.live[n]) })

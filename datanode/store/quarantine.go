@@ -99,7 +99,7 @@ func (c *container) quarantine() map[uint64]int64 {
 }
 
 // expireQuarantine deletes the blocks that have been in quarantine for Options.Quarantine.
-// It does not ask om again. A block is put here only after a single linearizable answer
+// It does not ask om again. A block is put here only after a single linearizable response
 // said that the container is fenced and the block unknown (datanode.TestReconcileInPlace).
 // A fence is never lifted, and in a fenced container no object can claim an unknown block
 // (state.TestAFencedContainerTakesNoNewBlocks), so om still does not know it.

@@ -16,11 +16,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// maxRead is the largest payload of a reply, as in internal/rpc.
+// maxRead is the largest payload of a response, as in internal/rpc.
 const maxRead = 8 << 20
 
-// Reply is the answer to a read request.
-type Reply struct {
+// Response is the response to a read request.
+type Response struct {
 	*dnpb.ReadResponse
 	Payload []byte // valid until Release; in the caller's memory if that was possible
 	Release func() // frees the memory of Payload; to be called once
@@ -28,7 +28,7 @@ type Reply struct {
 
 // Read answers a read request: see client.Blocks. It returns soon after ctx ends, even if the
 // disk hangs. mem is memory for the payload, and may be empty.
-func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Reply, err error) {
+func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Response, err error) {
 	if r, err = s.read(ctx, req, mem, false); err != errMustWait { // most reads need no timer
 		return r, err
 	}
@@ -42,11 +42,11 @@ func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Re
 // errMustWait says that a read needs the disk, or memory of the datanode.
 var errMustWait = errors.New("the read has to wait")
 
-func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Reply, error) {
+func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
 	for {
 		c, err := s.findResponding(req.GetBlock().GetContainer())
 		if err != nil {
-			return Reply{}, err
+			return Response{}, err
 		}
 		r, err := c.read(ctx, req, mem, mayWait)
 		if !errors.Is(err, errReplaced) {
@@ -57,48 +57,48 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 
 // read first tries the page cache. That does not wait for these bytes, so it needs no goroutine of
 // its own, and can use the caller's memory. See monitoredFile.ReadCached for disks that hang.
-func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Reply, error) {
+func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
 	r, ok := c.lookup(req.GetBlock().GetLocal())
 	if !ok {
-		return Reply{}, c.blockNotFound(req.GetBlock().GetLocal())
+		return Response{}, c.blockNotFound(req.GetBlock().GetLocal())
 	}
 	from, to, err := alignRange(req.GetOffset(), req.GetLength(), uint64(r.length))
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
 	n := int(to - from)
 	if len(mem) < n && !mayWait {
-		return Reply{}, errMustWait
+		return Response{}, errMustWait
 	}
 	buf, err := c.disk.buffers.orMemory(ctx, mem, n)
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
 	m, err := c.readBlock(cached{c.file}, r, from, buf.bytes[:n])
 	if err == vfs.ErrNotCached {
 		if buf.release(); !mayWait {
-			return Reply{}, errMustWait
+			return Response{}, errMustWait
 		}
 		buf, m, err = c.readFromDisk(ctx, r, from, n)
 	}
 	if err != nil {
 		buf.release()
-		return Reply{}, err
+		return Response{}, err
 	}
-	reply := newReply(req, m, from, to, buf)
+	response := newResponse(req, m, from, to, buf)
 	if req.GetWantLocation() {
-		reply.Location = c.location(m.Pieces)
+		response.Location = c.location(m.Pieces)
 	}
-	return reply, nil
+	return response, nil
 }
 
-// newReply returns the answer to req, with the bytes from..to of the block m in buf.
-func newReply(req *dnpb.ReadRequest, m format.Manifest, from, to uint64, buf *buffer) Reply {
+// newResponse returns the response to req, with the bytes from..to of the block m in buf.
+func newResponse(req *dnpb.ReadRequest, m format.Manifest, from, to uint64, buf *buffer) Response {
 	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: m.Length, Unit: format.Unit, Checksums: m.Sums}
 	if !req.GetWantChecksums() {
 		resp.Checksums = m.Sums[from/format.Unit : (to+format.Unit-1)/format.Unit]
 	}
-	return Reply{ReadResponse: resp, Payload: buf.bytes[:to-from], Release: buf.release}
+	return Response{ReadResponse: resp, Payload: buf.bytes[:to-from], Release: buf.release}
 }
 
 // cached is a file of which only the bytes in the page cache can be read.

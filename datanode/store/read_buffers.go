@@ -10,26 +10,26 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// maxReplies bounds the memory of replies that wait for slow readers or for a disk. Each
-// disk has its own share of at least minReplies, so that one that hangs does not use up
+// maxResponses bounds the memory of responses that wait for slow readers or for a disk. Each
+// disk has its own share of at least minResponses, so that one that hangs does not use up
 // the memory of the others.
 const (
-	maxReplies = 128 << 20
-	minReplies = 32 << 20
+	maxResponses = 128 << 20
+	minResponses = 32 << 20
 )
 
 // bufferSizes suit small blocks, a checksum unit, common chunks widened to units, and the
 // largest payload.
 var bufferSizes = [...]int{16 << 10, 256 << 10, 1280 << 10, 4352 << 10, maxRead}
 
-// buffers is the reply memory of one disk.
+// buffers is the response memory of one disk.
 type buffers struct {
 	free  *semaphore.Weighted // bytes
 	pools [len(bufferSizes)]sync.Pool
 }
 
 func newBuffers(disks int) *buffers {
-	return &buffers{free: semaphore.NewWeighted(int64(max(minReplies, maxReplies/disks)))}
+	return &buffers{free: semaphore.NewWeighted(int64(max(minResponses, maxResponses/disks)))}
 }
 
 // buffer is used by the caller of the read, and by the disk if that fills it. It is free when
@@ -51,7 +51,7 @@ func (b *buffers) get(ctx context.Context, n int) (*buffer, error) {
 	if err := b.free.Acquire(ctx, int64(bufferSizes[class])); err != nil {
 		return nil, &ozerr.Error{
 			Code:    ozerr.Unavailable,
-			Message: "too many replies wait to be read",
+			Message: "too many responses wait to be read",
 			Detail:  ozerr.Busy,
 			Err:     err,
 		}

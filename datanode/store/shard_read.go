@@ -49,15 +49,15 @@ func (sh *Shard) manifest(file io.ReaderAt, b shardfile.Block) (format.Manifest,
 
 // Read is like Set.Read, for bytes in this shard. The error is ErrElsewhere if they are not all
 // there, or may be damaged.
-func (sh *Shard) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (Reply, error) {
+func (sh *Shard) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (Response, error) {
 	r, err := sh.rangeOf(req)
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
 	begin := uint64(sh.header.Number) * sh.header.ShardLen // of the shard in the stream
 	end := begin + sh.header.ShardLen
 	if r.Offset+r.from < begin || r.Offset+r.to > end || sh.damaged.Load() {
-		return Reply{}, ErrElsewhere
+		return Response{}, ErrElsewhere
 	}
 	var m format.Manifest
 	var buf *buffer
@@ -74,24 +74,24 @@ func (sh *Shard) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (R
 		err = ErrElsewhere
 	}
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
-	reply := sh.reply(req, r, m, buf)
+	response := sh.newResponse(req, r, m, buf)
 	if req.GetWantLocation() {
 		from, to := max(r.Offset, begin), min(r.End(), end)
 		own := &dnpb.BlockPiece{Offset: shardfile.HeaderSize + from - begin, Length: uint32(to - from)}
-		reply.Location = &dnpb.BlockLocation{
+		response.Location = &dnpb.BlockLocation{
 			Key: sh.key[:], Pieces: []*dnpb.BlockPiece{own}, BlockOffset: from - r.Offset,
 		}
 	}
-	return reply, nil
+	return response, nil
 }
 
 // Gather is like Read, but gets the bytes from the stream, and verifies them.
-func (sh *Shard) Gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte, stream Stream) (Reply, error) {
+func (sh *Shard) Gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte, stream Stream) (Response, error) {
 	r, err := sh.rangeOf(req)
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
 	var m format.Manifest
 	buf, err := sh.read(ctx, sh.disk.forShards, nil, 0, func(file io.ReaderAt, _ []byte) (err error) {
@@ -99,44 +99,44 @@ func (sh *Shard) Gather(ctx context.Context, req *dnpb.ReadRequest, mem []byte, 
 		return err
 	})
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
 	buf.release() // it has no bytes
 	if buf, err = sh.s.gathered.orMemory(ctx, mem, int(r.to-r.from)); err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
-	reply := sh.reply(req, r, m, buf)
+	response := sh.newResponse(req, r, m, buf)
 	for _, verify := range []bool{false, true} { // the second time leaves out bad units
-		if err = stream.ReadAt(ctx, reply.Payload, r.Offset+r.from, verify); err != nil {
+		if err = stream.ReadAt(ctx, response.Payload, r.Offset+r.from, verify); err != nil {
 			continue
 		}
-		if got := unitSums(reply.Payload); slices.Equal(got, m.Sums[r.from/format.Unit:][:len(got)]) {
-			return reply, nil
+		if got := unitSums(response.Payload); slices.Equal(got, m.Sums[r.from/format.Unit:][:len(got)]) {
+			return response, nil
 		}
 		err = ozerr.New(ozerr.ChecksumMismatch, "block %d of container %d differs from its checksums", r.Local,
 			sh.id.container)
 	}
 	buf.release()
-	return Reply{}, err
+	return Response{}, err
 }
 
-func (sh *Shard) reply(req *dnpb.ReadRequest, r blockRange, m format.Manifest, buf *buffer) Reply {
-	reply := newReply(req, m, r.from, r.to, buf)
-	reply.NextShard = new(uint32(sh.header.ShardAt(r.Offset + r.to)))
-	return reply
+func (sh *Shard) newResponse(req *dnpb.ReadRequest, r blockRange, m format.Manifest, buf *buffer) Response {
+	response := newResponse(req, m, r.from, r.to, buf)
+	response.NextShard = new(uint32(sh.header.ShardAt(r.Offset + r.to)))
+	return response
 }
 
-// ReadShard answers a request for a range of the file of a shard. It is like Read, but the reply has no
+// ReadShard answers a request for a range of the file of a shard. It is like Read, but the response has no
 // ReadResponse.
-func (s *Set) ReadShard(ctx context.Context, req *dnpb.ReadShardRequest, mem []byte) (Reply, error) {
+func (s *Set) ReadShard(ctx context.Context, req *dnpb.ReadShardRequest, mem []byte) (Response, error) {
 	sh, off, n := s.Shard(req.GetShard()), req.GetOffset(), req.GetLength()
 	switch {
 	case sh == nil:
-		return Reply{}, ozerr.New(ozerr.ContainerNotFound, "%v is not here", keyOf(req.GetShard()))
+		return Response{}, ozerr.New(ozerr.ContainerNotFound, "%v is not here", keyOf(req.GetShard()))
 	case n > maxShardCall || off > sh.size || n > sh.size-off:
-		return Reply{}, ozerr.New(ozerr.InvalidArgument, "%d bytes from offset %d of %v", n, off, sh.id)
+		return Response{}, ozerr.New(ozerr.InvalidArgument, "%d bytes from offset %d of %v", n, off, sh.id)
 	case sh.index == nil && req.GetVerify():
-		return Reply{}, sh.errUnreadable()
+		return Response{}, sh.errUnreadable()
 	case req.GetVerify() && off >= shardfile.HeaderSize && off+n <= sh.header.MetaAt():
 		return sh.readVerified(ctx, off-shardfile.HeaderSize, n)
 	}
@@ -144,24 +144,24 @@ func (s *Set) ReadShard(ctx context.Context, req *dnpb.ReadShardRequest, mem []b
 		return shardfile.ReadAt(file, data, off)
 	})
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
-	return Reply{Payload: buf.bytes[:n], Release: buf.release}, nil
+	return Response{Payload: buf.bytes[:n], Release: buf.release}, nil
 }
 
 // readVerified returns n bytes of the shard from offset off on, if their units match their checksums.
-func (sh *Shard) readVerified(ctx context.Context, off, n uint64) (Reply, error) {
+func (sh *Shard) readVerified(ctx context.Context, off, n uint64) (Response, error) {
 	from, to, err := alignRange(off, max(n, 1), sh.header.ShardLen)
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
 	buf, err := sh.read(ctx, sh.disk.forShards, nil, max(to, off)-from, func(file io.ReaderAt, data []byte) error {
 		return shardfile.ReadVerified(file, sh.header, from, data)
 	})
 	if err != nil {
-		return Reply{}, err
+		return Response{}, err
 	}
-	return Reply{Payload: buf.bytes[off-from:][:n], Release: buf.release}, nil
+	return Response{Payload: buf.bytes[off-from:][:n], Release: buf.release}, nil
 }
 
 // read calls f with the shard's file and n bytes of memory, which it returns. Like container.read, it first

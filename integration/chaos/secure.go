@@ -83,12 +83,12 @@ func (s *storage) tokenKeys(ctx context.Context) ([]*dnpb.TokenKey, error) {
 		if !follows[om.Addr()] {
 			continue
 		}
-		var reply *dnpb.HeartbeatReply
-		if reply, err = om.Heartbeat(ctx, &dnpb.Heartbeat{Node: &commonpb.Node{Id: "chaos", Address: "nowhere:1"}}); err != nil {
+		var response *dnpb.HeartbeatResponse
+		if response, err = om.Heartbeat(ctx, &dnpb.Heartbeat{Node: &commonpb.Node{Id: "chaos", Address: "nowhere:1"}}); err != nil {
 			continue
 		}
-		if len(reply.TokenKeys) > 0 {
-			return reply.TokenKeys, nil
+		if len(response.TokenKeys) > 0 {
+			return response.TokenKeys, nil
 		}
 		err = errors.New("an om has no keys of block tokens")
 	}

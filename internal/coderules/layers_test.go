@@ -21,7 +21,7 @@ type rule struct {
 
 var rules = []rule{
 	{from: []string{"om"}, to: []string{"datanode", "client", "s3g"},
-		why: "om never dials: orders ride back on heartbeat replies"},
+		why: "om never dials: orders ride back on heartbeat responses"},
 	{from: []string{"client"}, to: []string{"om", "datanode", "s3g"},
 		why: "the client knows servers through its three interfaces"},
 	{from: []string{"datanode"}, to: []string{"om", "s3g"},

@@ -68,7 +68,11 @@ var phrases = []phrase{
 	{[]string{"s3g"}, regexp.MustCompile(`type Lookup\b`), "a cache; a lookup reads an object or a bucket"},
 	{[]string{"om"}, regexp.MustCompile(`(?i)type \w*comparison`), "a check"},
 	{[]string{"datanode"}, regexp.MustCompile(`(?i)[^.]volume`), "a disk; volumes contain buckets"},
-	{[]string{"om/state"}, regexp.MustCompile(`[a-z]Answer\(`), "a response"},
+	{[]string{"om", "client", "datanode", "proto", "internal/rpc", "internal/minio", "internal/migrate"},
+		// "To answer" is the verb.
+		regexp.MustCompile(`(?m)[rR]epl(y\b|ies)|[a-z]Answers?\b|\banswers? (:?=|struct)|` +
+			`//.*\b([Aa]n|[Tt]he|its|their|in|no|first|stored) answers?\b`), "a response"},
+	{[]string{"om"}, regexp.MustCompile(`\brepl\b|(?i)replicator`), "the repair.Manager"},
 	{[]string{"datanode"}, regexp.MustCompile(`type Leader interface`), "client.Submitter"},
 	{[]string{"datanode", "om/repair", "om/fleet", "client/dnclient"}, regexp.MustCompile(`(\bpart|Part)s?([^a-z]|$)`),
 		"a shard; uploads have parts"},
@@ -124,6 +128,7 @@ var restrictedWords = []restricted{
 	{". history lifecycle state", `\bkey :?= table\.\w+Key\(|for key\b.* range table\.`, "", "row"},
 	{"blocks fleet membership raftnode repair table", `(?i)owner|\bown(s|ed|ing)\b`, `Owner: +info\.Owner`,
 		"reference; only users own things"},
+	{"membership raftnode secrets table truetime", `(?i)replicas?\b`, "", "om or node; containers have replicas"},
 	{"state history", `(?im)^.*(block.*(owner|\bown(s|ed)\b)|(owner|\bown(s|ed)\b).*block).*$`, "",
 		"reference; only users own things"},
 	{". blocks events fleet history lifecycle state status", `(?i)survey`, "", "another word: surveys are om/repair's"},

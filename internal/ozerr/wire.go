@@ -6,7 +6,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// ToProto converts err to the message for replies and results in the log. nil stays nil.
+// ToProto converts err to the message for responses and results in the log. nil stays nil.
 func ToProto(err error) *commonpb.Error {
 	if err == nil {
 		return nil

@@ -93,7 +93,7 @@ func NewClient(addr string, o ClientOptions) *Client {
 // Addr returns the address that was passed to NewClient.
 func (c *Client) Addr() string { return c.addr }
 
-// Call sends req to method and decodes the answer into resp. An error of the handler keeps
+// Call sends req to method and decodes the response into resp. An error of the handler keeps
 // its ozerr code. A lost connection or a failed dial is ozerr.Unavailable. If ctx ends
 // first, the error is ozerr.Timeout or ozerr.Canceled.
 func (c *Client) Call(ctx context.Context, method string, req, resp proto.Message) error {
@@ -102,7 +102,7 @@ func (c *Client) Call(ctx context.Context, method string, req, resp proto.Messag
 }
 
 // CallBulk is like Call, with raw bytes: in is sent with the request, and payload comes with the
-// answer, in the memory of buf if it is large enough. Neither in nor buf is used after the
+// response, in the memory of buf if it is large enough. Neither in nor buf is used after the
 // return.
 func (c *Client) CallBulk(ctx context.Context, method string, req proto.Message, in []byte, resp proto.Message,
 	buf []byte) (payload []byte, err error) {

@@ -25,7 +25,7 @@ type clientConn struct {
 
 	mu      sync.Mutex
 	last    uint64
-	pending map[uint64]*call // waiting for a reply; nil after the connection is lost
+	pending map[uint64]*call // waiting for a response; nil after the connection is lost
 	lost    error
 }
 
@@ -37,9 +37,9 @@ type call struct {
 	sent chan struct{} // capacity 1: the request's payload is no longer used
 
 	// Set before done.
-	reply   frame
-	payload []byte
-	err     error
+	response frame
+	payload  []byte
+	err      error
 }
 
 func newClientConn(c *Client, nc net.Conn) *clientConn {
@@ -59,7 +59,7 @@ func newClientConn(c *Client, nc net.Conn) *clientConn {
 	return cc
 }
 
-// readLoop handles the replies. In open mode the server's preface is before them; a secure
+// readLoop handles the responses. In open mode the server's preface is before them; a secure
 // connection has exchanged it already.
 func (cc *clientConn) readLoop(open bool) error {
 	if open {
@@ -73,8 +73,8 @@ func (cc *clientConn) readLoop(open bool) error {
 			return err
 		}
 		switch f.kind {
-		case kindReply:
-			err = cc.answer(f)
+		case kindResponse:
+			err = cc.deliver(f)
 		case kindPong:
 			f.content.free()
 		default:
@@ -87,14 +87,14 @@ func (cc *clientConn) readLoop(open bool) error {
 	}
 }
 
-// answer passes a reply to its call. An error means that the connection is lost.
-func (cc *clientConn) answer(f frame) error {
+// deliver passes a response to its call. An error means that the connection is lost.
+func (cc *clientConn) deliver(f frame) error {
 	c := cc.remove(f.call)
 	if c == nil { // the caller gave up
 		f.content.free()
 		return cc.skip(f.header.payload)
 	}
-	c.reply = f
+	c.response = f
 	var err error
 	if n := f.header.payload; n > 0 {
 		if cap(c.buf) >= n {
@@ -194,14 +194,14 @@ func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, 
 }
 
 // await returns when the call has ended and its memory is no longer used. An error means
-// that there is no reply.
+// that there is no response.
 func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method string, sending bool) error {
 	var gaveUp error
 	select {
 	case <-c.done:
 	case <-ctx.Done():
 		if cc.remove(id) == nil {
-			cc.settle(c.done) // the reply is being read
+			cc.settle(c.done) // the response is being read
 			break
 		}
 		gaveUp = ozerr.Ended(ctx, method+" on "+cc.addr)
@@ -235,13 +235,13 @@ func (cc *clientConn) settle(done <-chan struct{}) {
 	}
 }
 
-// result decodes the reply and frees it.
+// result decodes the response and frees it.
 func (c *call) result(resp proto.Message) ([]byte, error) {
-	defer c.reply.content.free()
-	if c.reply.flags&flagError != 0 {
+	defer c.response.content.free()
+	if c.response.flags&flagError != 0 {
 		var e commonpb.Error
-		if err := proto.Unmarshal(c.reply.messageBytes(), &e); err != nil {
-			return nil, ozerr.Wrap(ozerr.Internal, err, "decode error reply")
+		if err := proto.Unmarshal(c.response.messageBytes(), &e); err != nil {
+			return nil, ozerr.Wrap(ozerr.Internal, err, "decode error response")
 		}
 		if err := ozerr.FromProto(&e); err != nil {
 			return nil, err
@@ -249,8 +249,8 @@ func (c *call) result(resp proto.Message) ([]byte, error) {
 		return nil, ozerr.New(ozerr.Internal, "the server sent an error without a code")
 	}
 	if resp != nil {
-		if err := proto.Unmarshal(c.reply.messageBytes(), resp); err != nil {
-			return nil, ozerr.Wrap(ozerr.Internal, err, "decode reply")
+		if err := proto.Unmarshal(c.response.messageBytes(), resp); err != nil {
+			return nil, ozerr.Wrap(ozerr.Internal, err, "decode response")
 		}
 	}
 	return c.payload, nil

@@ -13,8 +13,8 @@
 // encryption, and is refused.
 //
 //	offset size field
-//	     0    1 kind: 1 call, 2 reply, 3 cancel, 4 ping, 5 pong
-//	     1    1 flags: 1 in a reply: the message is a commonpb.Error
+//	     0    1 kind: 1 call, 2 response, 3 cancel, 4 ping, 5 pong
+//	     1    1 flags: 1 in a response: the message is a commonpb.Error
 //	            2 in a call: a space and the span of the caller follow the request id, in the
 //	            form of W3C's header traceparent; older servers take them for a part of the id
 //	     2    1 M, length of the method name (calls only)
@@ -31,7 +31,7 @@
 //	          P payload, raw; its checksum, if any, is in the message
 //
 // The header has the remaining time instead of a deadline, because clocks may differ. A call is
-// answered by one reply with the same id. After a cancel with that id there may be none. A ping
+// answered by one response with the same id. After a cancel with that id there may be none. A ping
 // is answered by a pong with the same id. A frame that breaks these rules ends the stream:
 // after damage nothing on it can be trusted.
 //

@@ -28,7 +28,7 @@ type kind uint8
 
 const (
 	kindCall kind = iota + 1
-	kindReply
+	kindResponse
 	kindCancel
 	kindPing
 	kindPong
@@ -36,7 +36,7 @@ const (
 
 // Flags of a frame.
 const (
-	flagError = 1 // in a reply: the message is a commonpb.Error
+	flagError = 1 // in a response: the message is a commonpb.Error
 	flagTrace = 2 // in a call: a space and the span of the caller follow the request id
 )
 
@@ -85,7 +85,7 @@ func parseHeader(b []byte) (header, error) {
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of unknown kind %d", b[0])
 	case message > MaxMessage || payload > MaxPayload:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame too large: message %d, payload %d", message, payload)
-	case h.kind > kindReply && message+payload > 0:
+	case h.kind > kindResponse && message+payload > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with content", b[0])
 	case h.kind != kindCall && h.method+h.requestID > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with a name", b[0])

@@ -14,7 +14,7 @@ import (
 func TestHeaderRoundTrip(t *testing.T) {
 	for _, h := range []header{
 		{kind: kindCall, method: 9, requestID: 255, timeLeft: 1500 * time.Millisecond, call: 1 << 60, message: MaxMessage, payload: MaxPayload, bodyCRC: 42},
-		{kind: kindReply, flags: flagError, call: 3, message: 7},
+		{kind: kindResponse, flags: flagError, call: 3, message: 7},
 		{kind: kindPing},
 	} {
 		var b [headerLen]byte
@@ -38,9 +38,9 @@ func TestHeaderLimits(t *testing.T) {
 		"no kind":           {},
 		"unknown kind":      {kind: 6},
 		"message too long":  {kind: kindCall, message: MaxMessage + 1},
-		"payload too long":  {kind: kindReply, payload: MaxPayload + 1},
+		"payload too long":  {kind: kindResponse, payload: MaxPayload + 1},
 		"ping with content": {kind: kindPing, message: 1},
-		"named reply":       {kind: kindReply, method: 1},
+		"named response":    {kind: kindResponse, method: 1},
 	} {
 		var b [headerLen]byte
 		h.put(b[:])
@@ -64,7 +64,7 @@ func FuzzFrames(f *testing.F) {
 	var p pool
 	l := newLink(stream{}, &p)
 	var all []byte
-	for _, h := range []header{{kind: kindCall, call: 1, timeLeft: time.Second}, {kind: kindReply, call: 1}, {kind: kindReply, flags: flagError, call: 2}} {
+	for _, h := range []header{{kind: kindCall, call: 1, timeLeft: time.Second}, {kind: kindResponse, call: 1}, {kind: kindResponse, flags: flagError, call: 2}} {
 		method := ""
 		if h.kind == kindCall {
 			method = "dn.Write"

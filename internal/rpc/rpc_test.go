@@ -197,7 +197,7 @@ func TestBulkSizes(t *testing.T) {
 	wantCode(t, err, ozerr.InvalidArgument)
 }
 
-func TestReplyPayloadsAreReleased(t *testing.T) {
+func TestResponsePayloadsAreReleased(t *testing.T) {
 	ts := startServer(t)
 	c := NewClient(ts.addr, ClientOptions{})
 	for range 5 {

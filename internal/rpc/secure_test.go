@@ -188,7 +188,7 @@ func TestOtherProtocol(t *testing.T) {
 }
 
 // A server without the key cannot impersonate a real one. It tries the received bytes, the
-// recorded bytes of a real server, invalid data, an answer without TLS, and silence.
+// recorded bytes of a real server, invalid data, a response without TLS, and silence.
 func TestImpostor(t *testing.T) {
 	real, heard := startKeyed(t, keyA), &bytes.Buffer{}
 	nc := dial(t, real.addr)

@@ -22,14 +22,14 @@ import (
 // Server answers calls. Register methods with Unary and Bulk, and change fields, before
 // Serve.
 type Server struct {
-	// MaxCalls is how many calls may run, or wait for their reply to be written. Further
+	// MaxCalls is how many calls may run, or wait for their response to be written. Further
 	// ones fail with ozerr.Unavailable.
 	MaxCalls int
 	// MaxConns is how many connections are kept. Further ones are closed at once.
 	MaxConns int
 	// MaxBytes is how many bytes of request payload the server holds. A further payload
 	// stays in the network for up to PayloadWait, then the call fails with
-	// ozerr.Unavailable. Handlers limit the payloads of replies.
+	// ozerr.Unavailable. Handlers limit the payloads of responses.
 	MaxBytes int64
 	// PayloadWait must be shorter than the silence that clients accept, because nothing
 	// else is read from the connection in that time.
@@ -50,7 +50,7 @@ type Server struct {
 	secure  *Credentials    // nil without a key
 	ctx     context.Context // of all calls
 	cancel  context.CancelFunc
-	running atomic.Int64  // calls, until their reply is written
+	running atomic.Int64  // calls, until their response is written
 	idle    chan struct{} // capacity 1: no calls were running
 	bytes   *semaphore.Weighted
 	wg      sync.WaitGroup // goroutines of connections
@@ -77,7 +77,7 @@ func NewServer(log zerolog.Logger) *Server {
 	return s
 }
 
-// Payload is the raw part of a reply.
+// Payload is the raw part of a response.
 type Payload struct {
 	Bytes   []byte
 	Release func() // may be nil; called once, when the bytes are sent or dropped
@@ -214,7 +214,7 @@ func (s *Server) begin() error {
 	return nil
 }
 
-// end counts a call as ended, when its reply is written or dropped.
+// end counts a call as ended, when its response is written or dropped.
 func (s *Server) end() {
 	if s.running.Add(-1) > 0 {
 		return

@@ -104,7 +104,7 @@ func (sc *serverConn) refuse(f frame, err error, begun bool) error {
 	if begun {
 		defer sc.server.end()
 	}
-	if head, encErr := sc.encode(header{kind: kindReply, flags: flagError, call: f.call}, "", "", ozerr.ToProto(err),
+	if head, encErr := sc.encode(header{kind: kindResponse, flags: flagError, call: f.call}, "", "", ozerr.ToProto(err),
 		0); encErr == nil {
 		_ = sc.send(outgoing{call: f.call, head: head}) // skip notices a closed link
 	}
@@ -127,7 +127,7 @@ func (sc *serverConn) start(f frame, in *buffer) {
 		f.content.free()
 		sc.forget(f.call)
 		cancel()
-		sc.reply(f.call, m, p, err)
+		sc.respond(f.call, m, p, err)
 	}()
 }
 
@@ -174,9 +174,9 @@ func (sc *serverConn) cancelAll() {
 	sc.cancels = nil
 }
 
-// reply queues the answer. The call counts until the answer is written.
-func (sc *serverConn) reply(call uint64, m proto.Message, p Payload, err error) {
-	h := header{kind: kindReply, call: call}
+// respond queues the response. The call counts until the response is written.
+func (sc *serverConn) respond(call uint64, m proto.Message, p Payload, err error) {
+	h := header{kind: kindResponse, call: call}
 	var head *buffer
 	if err == nil {
 		head, err = sc.encode(h, "", "", m, len(p.Bytes))

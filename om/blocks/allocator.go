@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxLeases bounds the blocks in one answer.
+// maxLeases bounds the blocks in one response.
 const maxLeases = 1024
 
 // allocator leases blocks in open containers. The log has containers and ranges of ids, but no

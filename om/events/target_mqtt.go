@@ -60,11 +60,11 @@ func (t *mqttTarget) connect(ctx context.Context) (err error) {
 		if err := p.Write(t.socket); err != nil {
 			return err
 		}
-		answer, err := packets.ReadPacket(t.socket)
+		response, err := packets.ReadPacket(t.socket)
 		if err != nil {
 			return err
 		}
-		if a, ok := answer.(*packets.ConnackPacket); !ok {
+		if a, ok := response.(*packets.ConnackPacket); !ok {
 			return errors.New("the broker did not answer the connection request")
 		} else if a.ReturnCode != packets.Accepted {
 			return packets.ConnErrors[a.ReturnCode]
@@ -89,11 +89,11 @@ func (t *mqttTarget) exchange(ctx context.Context, messages []payload) error {
 			}
 		}
 		for len(waiting) > 0 {
-			answer, err := packets.ReadPacket(t.socket)
+			response, err := packets.ReadPacket(t.socket)
 			if err != nil {
 				return err
 			}
-			if a, ok := answer.(*packets.PubackPacket); ok {
+			if a, ok := response.(*packets.PubackPacket); ok {
 				delete(waiting, a.MessageID)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // webhook posts messages to a URL. A user and password in it are sent as basic authorization, a
-// password without a user as a bearer token. Any answer but 2xx is a failure, a redirection too.
+// password without a user as a bearer token. Any response but 2xx is a failure, a redirection too.
 type webhook struct {
 	url    string
 	token  string // "": none

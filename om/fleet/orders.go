@@ -13,10 +13,10 @@ import (
 )
 
 // resendAfter is the time after which an order is sent again if the node has not reported it done. The
-// heartbeat reply may have been lost, or the node may have restarted. Orders are idempotent.
+// heartbeat response may have been lost, or the node may have restarted. Orders are idempotent.
 const resendAfter = 10 * time.Second
 
-// Orders are the leader's instructions to datanodes. Heartbeat replies carry them until the
+// Orders are the leader's instructions to datanodes. Heartbeat responses carry them until the
 // node reports them done. They are kept in memory only: a new leader derives its own from the
 // tables, with ids that no earlier leader used. All methods are safe for concurrent use.
 type Orders struct {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	askTimeout  = 2 * time.Second        // for the answer of one peer
+	askTimeout  = 2 * time.Second        // for the response of one peer
 	askPause    = 200 * time.Millisecond // between two rounds of asking
 	joinTimeout = 20 * time.Second       // for the leader to change the group twice
 	waitNotice  = 10 * time.Second       // between two log lines about waiting
@@ -25,7 +25,7 @@ const (
 // decideBootstrap decides how an om with an empty directory becomes a member. It can belong to a new
 // group, or to a running group in which it lost its state or replaces another om. Only the peers know
 // which. A wrong guess loses data: an om that lost its state and starts a new group votes against
-// entries that it once acknowledged. So it waits until the peers' answers are conclusive. DESIGN.md
+// entries that it once acknowledged. So it waits until the peers' responses are conclusive. DESIGN.md
 // describes the races.
 //
 // It returns true to start a new group, false after the leader has added this om to its group.
@@ -35,8 +35,8 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 	defer m.setStatus("starting")
 	var noticed time.Time
 	for m.ctx.Err() == nil {
-		answers := m.askPeers(m.ctx)
-		leader, why := m.verdict(answers)
+		responses := m.askPeers(m.ctx)
+		leader, why := m.verdict(responses)
 		switch {
 		case why == "" && leader == "":
 			m.log.Info().Msg("all peers are empty too: starting a new group")
@@ -47,7 +47,7 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 			} else {
 				why = fmt.Sprintf("the leader %s did not add this om to the group: %v", leader, err)
 			}
-		case followed(answers, m.cfg.ID):
+		case followed(responses, m.cfg.ID):
 			if err := m.checkUnique(); err != nil {
 				return false, err
 			}
@@ -62,12 +62,12 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 	return false, context.Cause(m.ctx)
 }
 
-// verdict evaluates the peers' answers. It returns the leader to join, "" to start a new group, or why
+// verdict evaluates the peers' responses. It returns the leader to join, "" to start a new group, or why
 // neither is possible.
-func (m *Member) verdict(answers map[string]peerAnswer) (leader, why string) {
+func (m *Member) verdict(responses map[string]peerResponse) (leader, why string) {
 	var silent, begun, foreign []string
 	for _, p := range m.cfg.Peers {
-		a, asked := answers[p.ID]
+		a, asked := responses[p.ID]
 		switch {
 		case !asked: // this om
 		case a.err == nil && m.otherKey(a.info):
@@ -111,8 +111,8 @@ func (m *Member) describeForeign(foreign []string) string {
 }
 
 // followed reports whether a peer has the om with this id as its leader.
-func followed(answers map[string]peerAnswer, id string) bool {
-	for _, a := range answers {
+func followed(responses map[string]peerResponse, id string) bool {
+	for _, a := range responses {
 		if a.info.GetLeader() == id {
 			return true
 		}
@@ -166,18 +166,18 @@ func (m *Member) askToJoin(leader string) error {
 
 func (m *Member) self() raftnode.Peer { return m.cfg.peer(m.cfg.ID) }
 
-// peerAnswer is a peer's answer to GetGroup.
-type peerAnswer struct {
+// peerResponse is a peer's response to GetGroup.
+type peerResponse struct {
 	info *ompb.GroupInfo
 	err  error
 }
 
-// askPeers sends GetGroup to all other oms at once. The answer of an om of another cluster is a
+// askPeers sends GetGroup to all other oms at once. The response of an om of another cluster is a
 // foreignError.
-func (m *Member) askPeers(ctx context.Context) map[string]peerAnswer {
+func (m *Member) askPeers(ctx context.Context) map[string]peerResponse {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	answers := map[string]peerAnswer{}
+	responses := map[string]peerResponse{}
 	for id := range m.peers {
 		wg.Go(func() {
 			info, err := m.askGroup(ctx, id)
@@ -191,17 +191,17 @@ func (m *Member) askPeers(ctx context.Context) map[string]peerAnswer {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			answers[id] = peerAnswer{info, err}
+			responses[id] = peerResponse{info, err}
 		})
 	}
 	wg.Wait()
-	m.dismissForeign(answers)
-	return answers
+	m.dismissForeign(responses)
+	return responses
 }
 
-// EarlyAnswer answers a request before the state is open. The only question it answers is GetGroup, if
+// EarlyResponse answers a request before the state is open. The only question it answers is GetGroup, if
 // the directory is empty or has a recovered state.
-func (m *Member) EarlyAnswer(req *ompb.Request) (*ompb.Response, error) {
+func (m *Member) EarlyResponse(req *ompb.Request) (*ompb.Response, error) {
 	info := &ompb.GroupInfo{Process: m.process, Id: m.cfg.ID, SecretKey: m.cfg.SecretKey}
 	_, asked := req.Op.(*ompb.Request_GetGroup)
 	switch t := m.trial.Load(); {

@@ -57,7 +57,7 @@ func (c *Clocks) overruled() bool { return c.Status().Offset != 0 }
 // Lag returns how far the earliest possible time is behind this machine's clock.
 func (c *Clocks) Lag() time.Duration { return time.Since(c.Now().Earliest) }
 
-// report adds this om's clock to an answer to a peer.
+// report adds this om's clock to a response to a peer.
 func (c *Clocks) report(info *ompb.GroupInfo) {
 	info.TimeNs, info.ClockWrong, info.Clock, info.BootId = c.wall().UnixNano(), c.overruled(), c.Trouble(), c.bootID
 }
@@ -112,9 +112,9 @@ func (m *Member) watchClocks() {
 		}
 		ask := m.peers != nil && (round%clockRounds == 0 || m.Clocks.Status().Blind)
 		if ask {
-			answers := m.askPeers(m.ctx) // they have the time
-			m.checkLeader(answers)
-			m.noteForeign(answers)
+			responses := m.askPeers(m.ctx) // they have the time
+			m.checkLeader(responses)
+			m.noteForeign(responses)
 		}
 		m.Clocks.Passed(m.node.Earliest())
 		now, before := m.Clocks.check()

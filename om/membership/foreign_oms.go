@@ -15,7 +15,7 @@ import (
 // A foreign om belongs to another cluster, but answers at a configured address, for example because its
 // machine was installed again, or has the settings of another store. No om follows or counts it.
 
-// foreignError is the reason why the answer of a foreign om does not count.
+// foreignError is the reason why the response of a foreign om does not count.
 type foreignError struct{ id, cluster string }
 
 func (e *foreignError) Error() string {
@@ -30,20 +30,20 @@ func (m *Member) cluster() string {
 	return raftnode.NotedCluster(m.cfg.Dir)
 }
 
-// dismissForeign replaces the answers of foreign oms with errors. An om without a cluster belongs to the
+// dismissForeign replaces the responses of foreign oms with errors. An om without a cluster belongs to the
 // one that most of the others belong to.
-func (m *Member) dismissForeign(answers map[string]peerAnswer) {
+func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	own := m.cluster()
 	if own == "" {
 		var all []*ompb.GroupInfo
-		for _, a := range answers {
+		for _, a := range responses {
 			all = append(all, a.info)
 		}
 		own, _ = ompb.MainCluster(all)
 	}
-	for id, a := range answers {
+	for id, a := range responses {
 		if theirs := a.info.GetClusterId(); theirs != "" && theirs != own {
-			answers[id] = peerAnswer{err: &foreignError{id, theirs}}
+			responses[id] = peerResponse{err: &foreignError{id, theirs}}
 		}
 	}
 }
@@ -61,22 +61,22 @@ func (m *Member) checkSender(id, theirs string) error {
 // meetPeers compares this om's state with the peers' before they can reach it. The error says why this om is not one
 // of them.
 func (m *Member) meetPeers(recovery uint64) (peers raftnode.Meeting, err error) {
-	answers, begun := m.askPeers(m.ctx), 0
-	for _, a := range answers {
+	responses, begun := m.askPeers(m.ctx), 0
+	for _, a := range responses {
 		if a.err == nil && !a.info.Fresh {
 			peers.Recovery, peers.Led = max(peers.Recovery, a.info.Recovery), peers.Led || a.info.Leader != ""
 			begun++
 		}
 	}
 	peers.Majority = begun > len(m.cfg.Peers)/2
-	return peers, m.outnumbered(answers, recovery)
+	return peers, m.outnumbered(responses, recovery)
 }
 
 // outnumbered returns an error if more of the configured oms belong to another cluster than to the one of
 // this om. recovery is the last one of this om's state.
-func (m *Member) outnumbered(answers map[string]peerAnswer, recovery uint64) error {
+func (m *Member) outnumbered(responses map[string]peerResponse, recovery uint64) error {
 	own, foreign := 1, map[string][]string{} // ids by cluster
-	for _, a := range answers {
+	for _, a := range responses {
 		var s *foreignError
 		switch {
 		case errors.As(a.err, &s):
@@ -105,9 +105,9 @@ func (m *Member) outnumbered(answers map[string]peerAnswer, recovery uint64) err
 }
 
 // noteForeign keeps the foreign oms for ForeignCluster, and logs new ones.
-func (m *Member) noteForeign(answers map[string]peerAnswer) {
+func (m *Member) noteForeign(responses map[string]peerResponse) {
 	found, before := map[string]string{}, m.foreign.Load()
-	for id, a := range answers {
+	for id, a := range responses {
 		var s *foreignError
 		if !errors.As(a.err, &s) {
 			continue

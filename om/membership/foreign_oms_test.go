@@ -86,9 +86,9 @@ func TestOutnumbered(t *testing.T) {
 		"a new group after a backup": {[]*ompb.GroupInfo{theirs, theirs}, 1, "start all oms: they will join this one"},
 		"foreign, of two clusters":   {[]*ompb.GroupInfo{theirs, {ClusterId: "CID-third"}}, 0, ""},
 	} {
-		answers := map[string]peerAnswer{}
+		answers := map[string]peerResponse{}
 		for i, info := range c.answers {
-			a := peerAnswer{info: info}
+			a := peerResponse{info: info}
 			if info == nil {
 				a.err = errors.New("silent")
 			}
@@ -105,12 +105,12 @@ func TestOutnumbered(t *testing.T) {
 // An empty om joins the cluster of most other oms. If they disagree, it waits.
 func TestEmptyOMBesideAForeignOne(t *testing.T) {
 	peers := []raftnode.Peer{{ID: "om1"}, {ID: "om2"}, {ID: "om3"}, {ID: "om4"}}
-	of := func(cluster, leader string) peerAnswer {
-		return peerAnswer{info: &ompb.GroupInfo{ClusterId: cluster, Leader: leader}}
+	of := func(cluster, leader string) peerResponse {
+		return peerResponse{info: &ompb.GroupInfo{ClusterId: cluster, Leader: leader}}
 	}
 	m := &Member{cfg: Config{ID: "om1", Dir: t.TempDir(), Peers: peers}}
-	for om4, want := range map[peerAnswer]string{of("CID-1", "om2"): "om2", {err: errors.New("silent")}: ""} {
-		answers := map[string]peerAnswer{"om2": of("CID-1", "om2"), "om3": of("CID-2", "om3"), "om4": om4}
+	for om4, want := range map[peerResponse]string{of("CID-1", "om2"): "om2", {err: errors.New("silent")}: ""} {
+		answers := map[string]peerResponse{"om2": of("CID-1", "om2"), "om3": of("CID-2", "om3"), "om4": om4}
 		m.dismissForeign(answers)
 		leader, why := m.verdict(answers)
 		both := strings.Contains(why, "om2 belongs to cluster CID-1, om3 belongs to cluster CID-2")

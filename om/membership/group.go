@@ -66,7 +66,7 @@ func (m *Member) Info() (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
 }
 
-// RoleOf returns a member as the answers of om describe it.
+// RoleOf returns a member as the responses of om describe it.
 func RoleOf(r raftnode.Role) *ompb.Role {
 	return &ompb.Role{Id: r.ID, Address: r.RPCAddress, Role: RoleName(r), RaftAddress: r.RaftAddress}
 }
@@ -145,15 +145,15 @@ func (m *Member) HandOver() {
 // transfer gives leadership to a voter that answers and is fit. It tries those with a good clock
 // first, and of these the most up to date.
 func (m *Member) transfer(ctx context.Context, isFit func(*ompb.GroupInfo) bool) error {
-	answers := m.askPeers(ctx)
+	responses := m.askPeers(ctx)
 	var fit []string
 	for _, r := range m.node.Roles() {
-		if a, asked := answers[r.ID]; asked && a.err == nil && r.Voter && a.info.Leader == m.cfg.ID && isFit(a.info) {
+		if a, asked := responses[r.ID]; asked && a.err == nil && r.Voter && a.info.Leader == m.cfg.ID && isFit(a.info) {
 			fit = append(fit, r.ID)
 		}
 	}
 	slices.SortStableFunc(fit, func(a, b string) int {
-		x, y := answers[a].info, answers[b].info
+		x, y := responses[a].info, responses[b].info
 		switch {
 		case y.ClockWrong && !x.ClockWrong:
 			return -1

@@ -68,7 +68,7 @@ type Member struct {
 	failed  chan error
 }
 
-// New returns a Member that answers its peers with EarlyAnswer until Open has returned. ctx ends all
+// New returns a Member that answers its peers with EarlyResponse until Open has returned. ctx ends all
 // of its work.
 func New(ctx context.Context, cfg Config, log zerolog.Logger) *Member {
 	m := &Member{cfg: cfg, process: rand.Uint64(), log: log, ctx: ctx, failed: make(chan error, 1)}

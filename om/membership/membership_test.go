@@ -28,16 +28,18 @@ func TestBootstrapDecision(t *testing.T) {
 		return out
 	}
 	alike := members("h1:1", "h2:1", "h3:1")
-	said := func(i *ompb.GroupInfo) peerAnswer { return peerAnswer{info: i} }
+	said := func(i *ompb.GroupInfo) peerResponse { return peerResponse{info: i} }
 	fresh := said(&ompb.GroupInfo{Fresh: true, Members: alike})
-	silent := peerAnswer{err: errors.New("connection refused")}
+	silent := peerResponse{err: errors.New("connection refused")}
 	dir := t.TempDir()
 	if err := raftnode.NoteCluster(dir, "CID-1"); err != nil {
 		t.Fatal(err)
 	}
-	led := func(leader string) peerAnswer { return said(&ompb.GroupInfo{Members: alike, Leader: leader, Term: 2}) }
+	led := func(leader string) peerResponse {
+		return said(&ompb.GroupInfo{Members: alike, Leader: leader, Term: 2})
+	}
 	for name, c := range map[string]struct {
-		om2, om3    peerAnswer
+		om2, om3    peerResponse
 		leader, why string
 	}{
 		"all empty":                                       {fresh, fresh, "", ""},
@@ -60,7 +62,7 @@ func TestBootstrapDecision(t *testing.T) {
 		"our cluster leads":                               {said(&ompb.GroupInfo{Leader: "om2", ClusterId: "CID-1"}), silent, "om2", ""},
 	} {
 		m := &Member{cfg: Config{ID: "om1", Peers: peers, Dir: dir, SecretKey: []byte("mine")}}
-		answers := map[string]peerAnswer{"om2": c.om2, "om3": c.om3}
+		answers := map[string]peerResponse{"om2": c.om2, "om3": c.om3}
 		m.dismissForeign(answers)
 		leader, why := m.verdict(answers)
 		if leader != c.leader || (why == "") != (c.why == "") || !strings.Contains(why, c.why) {

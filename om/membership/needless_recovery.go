@@ -24,7 +24,7 @@ type trial struct {
 	raftnode.Recovery
 	cluster string
 	sign    chan string                // that the recovery was needless, in words
-	others  map[string]*ompb.GroupInfo // the last answer of each om, also if it is silent now
+	others  map[string]*ompb.GroupInfo // the last response of each om, also if it is silent now
 }
 
 func newTrial(r raftnode.Recovery, cluster string) *trial {
@@ -85,10 +85,10 @@ func (t *trial) needless(dir, sign string) error {
 		raftnode.ErrNeedless, dir, sign)
 }
 
-// hear keeps the answers of the other oms. It is important to remember them, because an om does not answer while
+// hear keeps the responses of the other oms. It is important to remember them, because an om does not answer while
 // it opens its state. hear returns true if an om has answered for the first time: it may need time to elect a leader.
-func (t *trial) hear(answers map[string]peerAnswer) (another bool) {
-	for id, a := range answers {
+func (t *trial) hear(responses map[string]peerResponse) (another bool) {
+	for id, a := range responses {
 		if a.err == nil {
 			another = another || t.others[id] == nil
 			t.others[id] = a.info

@@ -65,13 +65,13 @@ func (m *Member) findLeader() (leader, why string) {
 	ctx, cancel := context.WithTimeout(m.ctx, rejoinPatience)
 	defer cancel()
 	for {
-		answers := m.askPeers(ctx)
-		for id, a := range answers {
+		responses := m.askPeers(ctx)
+		for id, a := range responses {
 			if a.err == nil && !a.info.Fresh && a.info.Leader == id && !m.otherKey(a.info) {
 				return id, ""
 			}
 		}
-		if _, said := m.verdict(answers); said != "" {
+		if _, said := m.verdict(responses); said != "" {
 			why = said
 		} else if why == "" {
 			why = "they have no cluster yet"

@@ -57,11 +57,11 @@ func (m *Member) Standings(ctx context.Context) []Standing {
 			wg.Go(func() { s.Answers = accepts(ctx, s.RaftAddress) })
 		}
 	}
-	answers := m.askPeers(ctx)
+	responses := m.askPeers(ctx)
 	wg.Wait()
 	for i := range all {
 		if s := &all[i]; s.Configured {
-			a := answers[s.ID]
+			a := responses[s.ID]
 			s.Answers, s.Empty = a.err == nil, a.info.GetFresh()
 			s.Disk, s.Replaced = a.info.GetDisk(), a.info.GetReplaced()
 			if errors.Is(a.err, ozerr.AdminKeyRefused) {

@@ -43,13 +43,13 @@ func (m *Member) Outdated(hb *dnpb.Heartbeat, last uint64) error {
 }
 
 // checkLeader ends this om if the other oms have a leader of a later recovery, which does not count it
-// as a member. answers are those of the other oms.
-func (m *Member) checkLeader(answers map[string]peerAnswer) {
+// as a member. responses are those of the other oms.
+func (m *Member) checkLeader(responses map[string]peerResponse) {
 	own, err := m.Recovery()
 	if err != nil || m.node.Leader() != "" {
 		return
 	}
-	for id, a := range answers {
+	for id, a := range responses {
 		if a.err != nil || a.info.Leader != id || a.info.Recovery <= own {
 			continue
 		}

@@ -13,9 +13,9 @@ func (m *Member) finalize(ctx context.Context) error {
 	if err := m.node.ReadIndex(ctx); err != nil { // NotLeader names the leader
 		return err
 	}
-	answers := m.askPeers(ctx)
+	responses := m.askPeers(ctx)
 	for _, r := range m.node.Roles() {
-		a, asked := answers[r.ID]
+		a, asked := responses[r.ID]
 		switch {
 		case r.ID == m.cfg.ID:
 		case !asked || a.err != nil:

@@ -23,7 +23,7 @@ var cutoffs = flag.Int("raftnode.cutoffs", 4, "nodes that TestCutOffNodesComeBac
 
 // TestCutOffNodesComeBack: one node after the other, including leaders, loses the network,
 // continues alone for a while, and crashes. Then it returns with what was on its disk. Meanwhile,
-// clients write, and retry requests without an answer. Nothing acknowledged may be lost, nothing
+// clients write, and retry requests without a response. Nothing acknowledged may be lost, nothing
 // may happen twice, and all nodes must end with the same state.
 func TestCutOffNodesComeBack(t *testing.T) {
 	c := newCluster(t, func(cfg *Config) { cfg.TrailingLogs = 20 }) // so that some need a snapshot

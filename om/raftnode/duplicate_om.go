@@ -20,7 +20,7 @@ func (n *Node) Twin() (address string) {
 		if !ok || string(s.ID) != n.cfg.ID || s.Address == "" || string(s.Address) == own {
 			continue
 		}
-		// The request has no sender, so it changes nothing there, and no answer to term 0 counts.
+		// The request has no sender, so it changes nothing there, and no response to term 0 counts.
 		var resp raft.RequestPreVoteResponse
 		req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 		if inner.RequestPreVote(s.ID, s.Address, req, &resp) != nil || string(resp.ID) != n.cfg.ID {

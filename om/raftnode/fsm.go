@@ -31,7 +31,7 @@ const (
 const maxTxnBytes = 2 << 20
 
 // fsm applies committed entries to the table. raft calls ApplyBatch, Snapshot and Restore from
-// one goroutine. Storage errors panic: raft accepts no error here, and a replica that skips
+// one goroutine. Storage errors panic: raft accepts no error here, and an om that skips
 // an entry would differ from the others.
 type fsm struct {
 	dir   string

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sender describes the sender of a message or an answer. raft puts it into the header as the sender's
+// sender describes the sender of a message or a response. raft puts it into the header as the sender's
 // address. Older versions send only the address for raft, and use what they receive for their log only.
 type sender struct {
 	raft     string
@@ -72,7 +72,7 @@ func (c *contacts) get(id raft.ServerID) *contact {
 }
 
 // checkRecovery returns an error if the sender of a request belongs to the group from before the last recovery.
-// That group may still count this node as a member, and raft would replace one log with the other. Answers are
+// That group may still count this node as a member, and raft would replace one log with the other. Responses are
 // not checked, because a new member of the recovered group has to catch up first.
 func (n *Node) checkRecovery(h raft.RPCHeader) error {
 	from, own := decodeSender(h.Addr).recovery, n.fsm.recovery.Load()

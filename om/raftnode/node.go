@@ -45,7 +45,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Node is one replica. All methods are safe for concurrent use.
+// Node is one member of the group. All methods are safe for concurrent use.
 type Node struct {
 	cfg Config
 	log zerolog.Logger
@@ -73,7 +73,7 @@ type Node struct {
 	closed     atomic.Bool
 }
 
-// Open opens or creates the replica in cfg.Dir and joins the group. It does not wait for a
+// Open opens or creates the node in cfg.Dir and joins the group. It does not wait for a
 // leader, see WaitLeader. It never discards damaged state: the error says what to do.
 func Open(cfg Config) (*Node, error) {
 	if cfg.Clock == nil {
@@ -245,8 +245,8 @@ func (n *Node) Close() error {
 		return nil
 	}
 	n.cancel()
-	n.confirming.Wait() // before raft stops, which may leave VerifyLeader without an answer
-	// raft stops before the proposer, so that its workers get their answers. It waits for its
+	n.confirming.Wait() // before raft stops, which may leave VerifyLeader without a response
+	// raft stops before the proposer, so that its workers get their responses. It waits for its
 	// calls to peers. Closing the connections ends those to a frozen peer.
 	ended := n.raft.Shutdown()
 	errs := []error{n.trans.Close(), ended.Error()}
@@ -274,7 +274,7 @@ func (n *Node) closeStores() error {
 	return errors.Join(errs...)
 }
 
-// Propose logs a request and returns the state machine's answer. An error of the request
+// Propose logs a request and returns the state machine's response. An error of the request
 // itself is in Response.Error. The returned error is NotLeader if the request was certainly
 // not logged; its Detail is the leader's rpc address. After Unavailable, Timeout or Canceled
 // the outcome is unknown, and a retry with the same client id and sequence is safe. Propose

@@ -198,7 +198,7 @@ func TestManyProposersAtOnceAndClose(t *testing.T) {
 	if entries := after.Entries - before.Entries; entries >= 64*20/2 {
 		t.Errorf("%d entries for %d requests: not grouped", entries, 64*20)
 	}
-	// Close while there are proposals: each gets an answer or Unavailable.
+	// Close while there are proposals: each gets a response or Unavailable.
 	for w := range 16 {
 		wg.Go(func() {
 			for i := 0; ; i++ {

@@ -121,7 +121,7 @@ func (t *peerTransport) RequestVote(id raft.ServerID, logged raft.ServerAddress,
 }
 
 // RequestPreVote asks whether this node could win an election. A node that abstains does not ask, so it never
-// becomes a candidate. One that may not lead asks for term 0 and ignores the answer: this only lets the
+// becomes a candidate. One that may not lead asks for term 0 and ignores the response: this only lets the
 // leader know its address, which may have changed.
 func (t *peerTransport) RequestPreVote(id raft.ServerID, logged raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {

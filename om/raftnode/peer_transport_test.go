@@ -112,7 +112,7 @@ func (c *cluster) checkMoved() {
 	}
 }
 
-// TestExchangedAddresses: an answer counts only for the member that gave it.
+// TestExchangedAddresses: a response counts only for the member that gave it.
 func TestExchangedAddresses(t *testing.T) {
 	c := newTCPCluster(t)
 	c.startAll()

@@ -60,7 +60,7 @@ func TestCloseWithASilentPeer(t *testing.T) {
 	}
 	began := time.Now()
 	closeNode(t, n)
-	if took := time.Since(began); took > 6*time.Second { // the transport waits 10 s for an answer
+	if took := time.Since(began); took > 6*time.Second { // the transport waits 10 s for a response
 		t.Errorf("it took %v to close", took)
 	}
 	_ = silent.Close() // ends the goroutine

@@ -23,7 +23,7 @@ import (
 // Limits of missing blocks and objects.
 const (
 	maxMissingBlocks  = 1_000_000 // remembered
-	maxMissingPage    = 1000      // objects in one answer
+	maxMissingPage    = 1000      // objects in one response
 	maxMissingCounted = 100_000   // objects
 	maxMissingLogged  = 100       // objects logged by name in one round
 	missingInterval   = time.Minute

@@ -138,7 +138,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 		return errors.Join(append(errs, err)...)
 	}
 	m.remember(a)
-	if stopped { // only comparisons continue
+	if stopped { // only checks continue
 		bal = nil
 		for i := range a.work {
 			a.work[i].verdict.Actions = nil

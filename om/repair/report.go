@@ -173,7 +173,7 @@ func (m *Manager) UnhealthyReplicas() int { return m.last.Load().unhealthy }
 // UnknownContainers returns the number of reported containers that the log does not have.
 func (m *Manager) UnknownContainers() int { return m.last.Load().unknown }
 
-// AddHealth adds the health of containers to an answer, and their replicas and shards if wanted.
+// AddHealth adds the health of containers to a response, and their replicas and shards if wanted.
 func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, replicas bool) {
 	s := m.survey(m.now(), nil)
 	for _, info := range list {

@@ -38,7 +38,7 @@ type Service struct {
 	Node   *raftnode.Node
 }
 
-// Answer answers GetSecret. The answer has the secret in plain text. Logs, rows and errors never do.
+// Answer answers GetSecret. The response has the secret in plain text. Logs, rows and errors never do.
 func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	op := req.GetGetSecret()
 	if s.Sealer.aead == nil {
@@ -64,7 +64,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "no such action on secrets: %d", op.Action)
 	}
-	// The change has the caller's own sequence, so a retry gets the first answer with its secret.
+	// The change has the caller's own sequence, so a retry gets the first response with its secret.
 	resp, err := s.Node.Change(ctx, &ompb.Request{
 		ClientId: req.ClientId, Sequence: req.Sequence, AckedBelow: req.AckedBelow, RequestId: req.RequestId,
 		User: req.User, Op: &ompb.Request_SetUser{SetUser: change},
@@ -132,17 +132,17 @@ func (s *Service) SealAccessKeys(req *ompb.Request) (*ompb.Request, error) {
 	return req, nil
 }
 
-// opened returns an answer with the user, and with the decrypted secret if there is one.
+// opened returns a response with the user, and with the decrypted secret if there is one.
 func (s *Service) opened(u *ompb.UserInfo, sealed []byte) (*ompb.Response, error) {
-	answer := &ompb.UserInfo{
+	response := &ompb.UserInfo{
 		Name: u.GetName(), CanonicalId: u.GetCanonicalId(), DisplayName: u.GetDisplayName(), Email: u.GetEmail(),
 		CreatedNs: u.GetCreatedNs(), ModifiedNs: u.GetModifiedNs(), HasSecret: len(sealed) > 0,
 	}
 	if len(sealed) > 0 {
 		var err error
-		if answer.Secret, err = s.Sealer.Open(u.GetName(), sealed); err != nil {
+		if response.Secret, err = s.Sealer.Open(u.GetName(), sealed); err != nil {
 			return nil, err
 		}
 	}
-	return &ompb.Response{Result: &ompb.Response_User{User: answer}}, nil
+	return &ompb.Response{Result: &ompb.Response_User{User: response}}, nil
 }

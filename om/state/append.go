@@ -11,7 +11,7 @@ import (
 
 // appendKey adds the blocks of r to the current version of a key, which stays the same otherwise. As
 // in S3 Express One Zone, each append is a part of the object, so its ETag is that of a multipart
-// object. The answer is nil if the key does not exist and r may create it.
+// object. The response is nil if the key does not exist and r may create it.
 func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
 	if err := c.inherit(b, r.Key); err != nil {
 		return nil, err

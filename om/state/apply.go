@@ -29,13 +29,13 @@ func (c *call) latest() int64   { return cmp.Or(c.req.LatestNs, c.req.TimeNs) }
 // actor returns the user who is named in the history for this request.
 func (c *call) actor() string { return cmp.Or(c.req.Actor, c.req.User) }
 
-// Apply executes one logged request and returns the answer for its sender. Errors of the
+// Apply executes one logged request and returns the response for its sender. Errors of the
 // request are in the response. Errors of the storage are in tx.Err: the transaction cannot
-// commit, and the replica must stop. An unknown operation panics, because this om is older
+// commit, and this om must stop. An unknown operation panics, because this om is older
 // than the log it reads, and its state would differ from the others'.
 //
-// A request with a client id is executed once. A repetition gets the first answer. Keys in
-// answers to changes have no blocks and parts.
+// A request with a client id is executed once. A repetition gets the first response. Keys in
+// responses to changes have no blocks and parts.
 func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 	h, op, ok := changes.find(req)
 	if !ok {

@@ -10,12 +10,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// keyResponse returns the answer to a change, and makes k brief.
+// keyResponse returns the response to a change, and makes k brief.
 func keyResponse(b *ompb.BucketInfo, k *ompb.KeyInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Bucket: briefBucket(b), Key: brief(k)}}}
 }
 
-// briefBucket returns b without its ACL, to keep stored answers small.
+// briefBucket returns b without its ACL, to keep stored responses small.
 func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 	if b.Acl == nil {
 		return b
@@ -25,7 +25,7 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 	return b
 }
 
-// brief removes what can be large from k, because answers are stored as rows, and what only om needs.
+// brief removes what can be large from k, because responses are stored as rows, and what only om needs.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	k.Blocks, k.Parts, k.Acl, k.Appends = nil, nil, nil, nil
 	k.Latest, k.Imported, k.CurrentSince, k.Writer = false, false, 0, ""
@@ -44,8 +44,8 @@ func (c *call) putKey(b *ompb.BucketInfo, k *ompb.KeyInfo, old previous, modifie
 
 func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
 	if r.WriteOffset != nil {
-		if answer, err := c.appendKey(b, r); answer != nil || err != nil {
-			return answer, err
+		if response, err := c.appendKey(b, r); response != nil || err != nil {
+			return response, err
 		}
 	}
 	old, err := c.checkReplace(b, r.Key, r.Condition)

@@ -188,14 +188,14 @@ func partListDigest(parts []*ompb.Part) []byte {
 	return h.Sum(nil)
 }
 
-// keepCompleted stores the answer of a completed upload for repetitions, until PruneResults.
+// keepCompleted stores the response of a completed upload for repetitions, until PruneResults.
 func (c *call) keepCompleted(row []byte, done *ompb.UploadInfo) {
 	done.CompletedNs = c.now()
 	table.Completed.Put(c.tx, row, done)
 	table.CompleteAt.Put(c.tx, append(table.U64(uint64(c.now())), row...), nil)
 }
 
-// repeatComplete returns the stored answer to a repeated CompleteUpload, from any client.
+// repeatComplete returns the stored response to a repeated CompleteUpload, from any client.
 func (c *call) repeatComplete(u *upload, r *ompb.CompleteUpload) (*ompb.Response, error) {
 	done := table.Completed.Get(c.tx, u.row())
 	if done == nil || !bytes.Equal(done.CompletedDigest, partListDigest(r.Parts)) {

@@ -62,11 +62,11 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	}
 	c.putKey(to, k, old, 0)
 	c.emit(to, notification.CreatedCopy, k)
-	answer := keyResponse(to, k)
+	response := keyResponse(to, k)
 	if from.Versioning != "" {
-		answer.GetKey().SourceVersionId = versionName(src)
+		response.GetKey().SourceVersionId = versionName(src)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // copySource returns the version that a request copies.

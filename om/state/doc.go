@@ -3,7 +3,7 @@
 //
 // Apply executes a request from the raft log on the tables, and Read answers a request that
 // changes nothing. Both depend only on the tables and the request, to which the leader has
-// added time and entropy. So every replica and every replay of the log computes the same rows
+// added time and entropy. So every om and every replay of the log computes the same rows
 // and responses. This package must not use clocks, random numbers or the order of a map.
 //
 // handlers.go lists the handler of each request. Handlers check everything before they write, so an error

@@ -27,11 +27,11 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 	if err := c.checkFork(source, r.Bucket); err != nil {
 		return nil, err
 	}
-	answer, err := c.createBucket(r.Bucket)
+	response, err := c.createBucket(r.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	b := answer.GetBucket()
+	b := response.GetBucket()
 	b.Replication, b.Scheme, b.Encryption = source.Replication, source.Scheme, source.Encryption
 	b.Fork = &ompb.Fork{SourceId: source.Id, SourceIndex: at, CreatedIndex: c.index}
 	c.putBucket(b)
@@ -41,7 +41,7 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 	h := c.history(source)
 	pin(h, at)
 	c.putHistory(source.Id, h)
-	return answer, nil
+	return response, nil
 }
 
 // checkFork checks that a fork can be created. Its size is not known yet, so the quotas of its volume and
@@ -189,13 +189,13 @@ func (c *call) endFork(b *ompb.BucketInfo) {
 
 // listForkVersions is listVersions for a fork that is being copied, which has only null versions.
 func (c *call) listForkVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Response, error) {
-	answer, err := c.listKeysAt(b, &ompb.ListKeys{
+	response, err := c.listKeysAt(b, &ompb.ListKeys{
 		Prefix: r.Prefix, Delimiter: r.Delimiter, After: r.AfterKey, Limit: r.Limit, Metadata: r.Metadata,
 	})
 	if err != nil {
 		return nil, err
 	}
-	keys := answer.GetKeys()
+	keys := response.GetKeys()
 	list := &ompb.VersionList{
 		Versions: keys.Keys, CommonPrefixes: keys.CommonPrefixes, Truncated: keys.Truncated, NextKey: keys.Next,
 	}

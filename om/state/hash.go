@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// Hash returns a digest of all rows, to compare replicas at the same index. It reads every row.
+// Hash returns a digest of all rows, to compare oms at the same index. It reads every row.
 func Hash(tx *table.Txn) [32]byte {
 	h := sha256.New()
 	var frame []byte

@@ -89,7 +89,7 @@ func (c *call) setWindow(b *ompb.BucketInfo, ns int64) error {
 	return nil
 }
 
-// historyInfo describes the history of a bucket for an answer.
+// historyInfo describes the history of a bucket for a response.
 func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
 	all, h := c.clusterHistory(), c.history(b)
 	if all == nil {

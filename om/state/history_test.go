@@ -18,7 +18,7 @@ var (
 	keyNames    = []string{"a", "a/b", "a/c", "b", "d//", "\x00", "é"}
 )
 
-// history sends the same random requests to the machine and the model, and compares the answers.
+// history sends the same random requests to the machine and the model, and compares the responses.
 type history struct {
 	*rapid.T
 	m     *machine

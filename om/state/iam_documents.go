@@ -17,7 +17,7 @@ const (
 	maxIAMChanges   = 100       // documents in one request
 	maxAccessKeys   = 1000      // of a user; AWS's API allows fewer
 	maxIAMDeletions = 200       // deletions in the head row
-	iamPage         = 512 << 10 // bytes of documents in an answer
+	iamPage         = 512 << 10 // bytes of documents in a response
 )
 
 // userDocument is the start of the names of users' documents.
@@ -159,32 +159,32 @@ func (c *call) userOfDocument(name string) *ompb.UserInfo {
 // it returns all documents.
 func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 	head := iamHead(c.tx)
-	answer := &ompb.IAMState{
+	response := &ompb.IAMState{
 		Version: head.Version, Recovery: Recovery(c.tx), Complete: r.After == 0 || r.After < head.Forgotten ||
 			r.After > head.Version,
 	}
-	resp := &ompb.Response{Result: &ompb.Response_Iam{Iam: answer}}
+	resp := &ompb.Response{Result: &ompb.Response_Iam{Iam: response}}
 	if r.After == head.Version {
 		return resp, nil
 	}
 	for _, d := range head.Deletions {
-		if !answer.Complete && d.Version > r.After {
-			answer.Deleted = append(answer.Deleted, d.Name)
+		if !response.Complete && d.Version > r.After {
+			response.Deleted = append(response.Deleted, d.Name)
 		}
 	}
 	size := 0
 	for _, d := range table.IAM.Scan(c.tx, nil, []byte(r.From)) {
-		if !answer.Complete && d.Version <= r.After {
+		if !response.Complete && d.Version <= r.After {
 			continue
 		}
-		if size += proto.Size(d); size > iamPage && len(answer.Documents) > 0 {
-			answer.Next = d.Name
+		if size += proto.Size(d); size > iamPage && len(response.Documents) > 0 {
+			response.Next = d.Name
 			break
 		}
 		for _, k := range d.Keys {
 			k.SealedSecret = nil
 		}
-		answer.Documents = append(answer.Documents, d)
+		response.Documents = append(response.Documents, d)
 	}
 	return resp, nil
 }

@@ -31,7 +31,7 @@ func checkForeignID(b *ompb.BucketInfo, id string) error {
 		return nil
 	}
 	if _, own := parseVersionID(id); own || !isVersionID(id) {
-		return ozerr.New(ozerr.InvalidArgument, "%.80q is no version id of another store", id)
+		return ozerr.New(ozerr.InvalidArgument, "%.80q is not a version id of another store", id)
 	}
 	if b.Versioning != enabled {
 		return ozerr.New(ozerr.InvalidRequest,

@@ -20,7 +20,7 @@ const (
 	maxAlgorithm = 24  // bytes of a checksum's algorithm or type, or of a storage class
 	maxDigest    = 128 // bytes of an etag or a checksum: the length of a SHA-512 in hex
 
-	maxMessage = 512 // bytes of an error message; a stored answer can have a thousand
+	maxMessage = 512 // bytes of an error message; a stored response can have a thousand
 )
 
 // checkKey checks that a key is 1 to 1024 bytes of UTF-8. All such names are valid, also "a/../b"
@@ -75,8 +75,8 @@ func checkDigests(etag string, sums []*ompb.Checksum) error {
 	return nil
 }
 
-// errorResponse returns err for an answer. The text is shortened and made valid UTF-8, so that the
-// answer can be stored.
+// errorResponse returns err for a response. The text is shortened and made valid UTF-8, so that the
+// response can be stored.
 func errorResponse(err error) *commonpb.Error {
 	e := ozerr.ToProto(err)
 	if e != nil {

@@ -77,7 +77,7 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 	return k, nil
 }
 
-// tokenRow names the row of table.Completed with the answer to a request with a client token. No
+// tokenRow names the row of table.Completed with the response to a request with a client token. No
 // upload has that name, because keys are not empty.
 func (c *call) tokenRow(b *ompb.BucketInfo, token string) []byte {
 	sum := sha256.Sum256(append(table.AppendEscaped(nil, c.req.User), token...))

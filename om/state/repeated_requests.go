@@ -39,7 +39,7 @@ func (c *call) putSession(client string, s session) {
 	table.Sessions.Put(c.tx, []byte(client), binary.BigEndian.AppendUint64(v, uint64(s.lastNs)))
 }
 
-// firstResponse returns the first answer if this request was executed before.
+// firstResponse returns the first response if this request was executed before.
 func (c *call) firstResponse() (*ompb.Response, bool) {
 	client, seq := c.req.ClientId, c.req.Sequence
 	if client == "" {
@@ -66,7 +66,7 @@ func (c *call) firstResponse() (*ompb.Response, bool) {
 	return resp, true
 }
 
-// keepResponse stores the answer until the client acknowledges it, and removes those it has
+// keepResponse stores the response until the client acknowledges it, and removes those it has
 // acknowledged. UNAVAILABLE is not stored, because the repetition must be executed.
 func (c *call) keepResponse(resp *ompb.Response) {
 	client, seq := c.req.ClientId, c.req.Sequence
@@ -117,7 +117,7 @@ func (c *call) forgetScan(client string, from, below uint64, most int) (n int, n
 	return len(rows), from
 }
 
-// withoutKeyNames removes the key names from the answer to DeleteKeys, because a thousand names
+// withoutKeyNames removes the key names from the response to DeleteKeys, because a thousand names
 // may not fit into a row. firstResponse takes them from the repeated request.
 func withoutKeyNames(resp *ompb.Response) *ompb.Response {
 	if resp.GetDeletes() == nil {
@@ -130,7 +130,7 @@ func withoutKeyNames(resp *ompb.Response) *ompb.Response {
 	return short
 }
 
-// pruneResults removes the sessions of clients without requests since before_ns, and the answers of
+// pruneResults removes the sessions of clients without requests since before_ns, and the responses of
 // uploads that were completed before. One call removes a limited number of rows, and the next one
 // continues.
 func (c *call) pruneResults(r *ompb.PruneResults) (*ompb.Response, error) {

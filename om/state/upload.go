@@ -41,7 +41,7 @@ func (c *call) findUpload(b *ompb.BucketInfo, key, id string) (*upload, error) {
 	return u, nil
 }
 
-// full returns the upload for an answer, with bucket, key and id.
+// full returns the upload for a response, with bucket, key and id.
 func (u *upload) full() *ompb.UploadInfo {
 	u.info.Bucket, u.info.Key, u.info.UploadId = u.bucket, u.key, hex.EncodeToString(u.id)
 	return u.info

@@ -107,7 +107,7 @@ func (c *call) moveUsage(b *ompb.BucketInfo, to string) {
 	c.addUsage(userUsage(to), s)
 }
 
-// countUsage does the next step of counting what existed before. The answer is incomplete until
+// countUsage does the next step of counting what existed before. The response is incomplete until
 // the last step.
 func (c *call) countUsage(r *ompb.CountUsage) (*ompb.Response, error) {
 	progress := table.Usage.Get(c.tx, clusterUsage())

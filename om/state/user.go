@@ -37,7 +37,7 @@ func noUser(name string) error {
 	return ozerr.New(ozerr.UserNotFound, "user %s does not exist", name)
 }
 
-// setUser creates or changes a user. The answer has the sealed secret only if the request had
+// setUser creates or changes a user. The response has the sealed secret only if the request had
 // one, because only om sends such requests.
 func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	if err := checkUser(r); err != nil {
@@ -78,11 +78,11 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	}
 	u.ModifiedNs = c.now()
 	table.Users.Put(c.tx, []byte(u.Name), u)
-	answer := userResponse(u)
+	response := userResponse(u)
 	if len(r.SealedSecret) > 0 {
-		answer.GetUser().SealedSecret = r.SealedSecret
+		response.GetUser().SealedSecret = r.SealedSecret
 	}
-	return answer, nil
+	return response, nil
 }
 
 // newUser returns a new user, whose row the caller stores.

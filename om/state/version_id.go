@@ -12,7 +12,7 @@ import (
 const (
 	enabled     = "Enabled" // versioning of a bucket; "" if it was never enabled
 	suspended   = "Suspended"
-	nullVersion = "null" // version id of the null version in requests and answers; rows have ""
+	nullVersion = "null" // version id of the null version in requests and responses; rows have ""
 )
 
 // A version id is the hex form of the position and four bytes of entropy. So the ids of a key
@@ -57,5 +57,5 @@ func parseVersionID(id string) (position, bool) {
 	return decodePosition(raw), true
 }
 
-// versionName returns the id of a version for answers.
+// versionName returns the id of a version for responses.
 func versionName(v *ompb.KeyInfo) string { return cmp.Or(v.VersionId, nullVersion) }

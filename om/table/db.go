@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// ErrCorrupt means that the files are damaged, or lack data that the marker covers. The replica
+// ErrCorrupt means that the files are damaged, or lack data that the marker covers. The om
 // must not vote with them. It must start with an empty directory and rejoin its group.
 var ErrCorrupt = errors.New("om metadata is corrupt")
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// deterministic marshals rows, because replicas compare them byte by byte.
+// deterministic marshals rows, because oms compare them byte by byte.
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
 // message is a pointer to M that is a protobuf message.

@@ -22,7 +22,7 @@ var prefixApplied = []byte{'M'}
 // safe for concurrent use.
 //
 // Reads do not return errors. Err returns the first error, later reads find nothing, and Commit
-// fails. A storage error must always stop the replica, so the state machine does not have to handle
+// fails. A storage error must always stop the om, so the state machine does not have to handle
 // it.
 type Txn struct {
 	db     *DB
@@ -69,7 +69,7 @@ func (t *Txn) Corrupt(what string) { t.Fail(errors.Join(ErrCorrupt, errors.New(w
 func (t *Txn) Size() int { return t.size }
 
 // entryCounters are those of the raft entry that is being applied. An entry is never split between transactions,
-// so they are the same on every replica.
+// so they are the same on every om.
 type entryCounters struct {
 	index   uint64
 	ordinal uint32

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// startup is the time after New, and after the first answer of a peer, in which every time is
+	// startup is the time after New, and after the first response of a peer, in which every time is
 	// accepted that the clocks agree on. At its end, all clocks have been heard.
 	startup = 10 * time.Second
 	// backwardWait is the longest time after which a jump back is accepted.

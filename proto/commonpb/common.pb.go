@@ -88,7 +88,7 @@ type Block struct {
 	Crc32C      uint32 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Offset      uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	Length      uint64 `protobuf:"varint,5,opt,name=length,proto3" json:"length,omitempty"`
-	// Secure mode, in answers only: lets the holder read the block on any datanode
+	// Secure mode, in responses only: lets the holder read the block on any datanode
 	// (see internal/security/blocktoken).
 	Token         []byte `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -327,7 +327,7 @@ func (x *Encoding) GetContinuedBlocks() []uint64 {
 	return nil
 }
 
-// Error is an error of internal/ozerr in an answer or in the log.
+// Error is an error of internal/ozerr in a response or in the log.
 type Error struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`       // an ozerr.Code

@@ -105,7 +105,7 @@ type WriteRequest struct {
 	Offset uint64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	// CRC32C of the payload; checked before the bytes are stored.
 	Crc32C uint32 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
-	// Commit makes the block immutable and durable: the reply follows the fdatasync.
+	// Commit makes the block immutable and durable: the response follows the fdatasync.
 	// block_length and block_crc32c must match the stored bytes.
 	// A commit of an already committed block with the same length and crc is a success.
 	Commit      bool   `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`
@@ -261,7 +261,7 @@ func (*WriteResponse) Descriptor() ([]byte, []int) {
 	return file_dnpb_datanode_proto_rawDescGZIP(), []int{1}
 }
 
-// ReadRequest ("dn.Read") reads `length` bytes from `offset`. The payload of the reply
+// ReadRequest ("dn.Read") reads `length` bytes from `offset`. The payload of the response
 // starts and ends on checksum units, so it may be wider: see ReadResponse. Bytes beyond the
 // end of the block are left out. A payload is at most 8 MiB, so request at most 7 MiB.
 type ReadRequest struct {
@@ -459,7 +459,7 @@ type BlockLocation struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Key    []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`       // 16 bytes, new for each log
 	Pieces []*BlockPiece          `protobuf:"bytes,2,rep,name=pieces,proto3" json:"pieces,omitempty"` // in order
-	// Where in the block the first piece begins. A shard may have only some of a block. The answer to a
+	// Where in the block the first piece begins. A shard may have only some of a block. The response to a
 	// request from offset 0 always has 0.
 	BlockOffset   uint64 `protobuf:"varint,3,opt,name=block_offset,json=blockOffset,proto3" json:"block_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -763,7 +763,7 @@ func (x *StoredBlock) GetCrc32C() uint32 {
 //
 // The file is written in order, from its second page on. It has no name before a request with
 // `commit`, whose payload is the first page. That makes the shard complete: its bytes are synced,
-// read back, verified and renamed before the reply. Repeating a commit is a success.
+// read back, verified and renamed before the response. Repeating a commit is a success.
 //
 // Errors: CHECKSUM_MISMATCH, the payload does not match crc32c, or the shard its checksums;
 // NO_SUCH_BLOCK, the earlier bytes are no longer here: begin again; BLOCK_CONFLICT, the shard is
@@ -1358,7 +1358,7 @@ type Heartbeat struct {
 	Recovery uint64 `protobuf:"varint,130,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	TimeNs   int64  `protobuf:"varint,100,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"` // the datanode's clock
 	BootId   string `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`  // of its machine, see package bootid: servers with the same one share a clock
-	// The highest value that a leader has given in its replies since that recovery, 0 if none.
+	// The highest value that a leader has given in its responses since that recovery, 0 if none.
 	Acknowledged uint64 `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	// How long ago a leader of that recovery last answered this datanode; 0: not since it started.
 	LedNs int64 `protobuf:"varint,172,opt,name=led_ns,json=ledNs,proto3" json:"led_ns,omitempty"`
@@ -1787,7 +1787,7 @@ func (x *Disk) GetKept() uint64 {
 	return 0
 }
 
-type HeartbeatReply struct {
+type HeartbeatResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId      string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Leader         bool                   `protobuf:"varint,2,opt,name=leader,proto3" json:"leader,omitempty"` // only the leader sends orders
@@ -1804,20 +1804,20 @@ type HeartbeatReply struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *HeartbeatReply) Reset() {
-	*x = HeartbeatReply{}
+func (x *HeartbeatResponse) Reset() {
+	*x = HeartbeatResponse{}
 	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *HeartbeatReply) String() string {
+func (x *HeartbeatResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*HeartbeatReply) ProtoMessage() {}
+func (*HeartbeatResponse) ProtoMessage() {}
 
-func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
+func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1829,61 +1829,61 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
-func (*HeartbeatReply) Descriptor() ([]byte, []int) {
+// Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
+func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
 	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
 }
 
-func (x *HeartbeatReply) GetClusterId() string {
+func (x *HeartbeatResponse) GetClusterId() string {
 	if x != nil {
 		return x.ClusterId
 	}
 	return ""
 }
 
-func (x *HeartbeatReply) GetLeader() bool {
+func (x *HeartbeatResponse) GetLeader() bool {
 	if x != nil {
 		return x.Leader
 	}
 	return false
 }
 
-func (x *HeartbeatReply) GetWantFullReport() bool {
+func (x *HeartbeatResponse) GetWantFullReport() bool {
 	if x != nil {
 		return x.WantFullReport
 	}
 	return false
 }
 
-func (x *HeartbeatReply) GetOrders() []*Order {
+func (x *HeartbeatResponse) GetOrders() []*Order {
 	if x != nil {
 		return x.Orders
 	}
 	return nil
 }
 
-func (x *HeartbeatReply) GetTokenKeys() []*TokenKey {
+func (x *HeartbeatResponse) GetTokenKeys() []*TokenKey {
 	if x != nil {
 		return x.TokenKeys
 	}
 	return nil
 }
 
-func (x *HeartbeatReply) GetTerm() uint64 {
+func (x *HeartbeatResponse) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
 	}
 	return 0
 }
 
-func (x *HeartbeatReply) GetRecovery() uint64 {
+func (x *HeartbeatResponse) GetRecovery() uint64 {
 	if x != nil {
 		return x.Recovery
 	}
 	return 0
 }
 
-func (x *HeartbeatReply) GetAcknowledged() uint64 {
+func (x *HeartbeatResponse) GetAcknowledged() uint64 {
 	if x != nil {
 		return x.Acknowledged
 	}
@@ -2796,8 +2796,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x04used\x18\x04 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tremaining\x18\x05 \x01(\x04R\tremaining\x12\x16\n" +
 	"\x06device\x18\a \x01(\x04R\x06device\x12\x12\n" +
-	"\x04kept\x18\b \x01(\x04R\x04kept\"\xae\x02\n" +
-	"\x0eHeartbeatReply\x12\x1d\n" +
+	"\x04kept\x18\b \x01(\x04R\x04kept\"\xb1\x02\n" +
+	"\x11HeartbeatResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12(\n" +
@@ -2906,7 +2906,7 @@ var file_dnpb_datanode_proto_goTypes = []any{
 	(*OrderFailure)(nil),       // 18: ozone.datanode.OrderFailure
 	(*BadBlock)(nil),           // 19: ozone.datanode.BadBlock
 	(*Disk)(nil),               // 20: ozone.datanode.Disk
-	(*HeartbeatReply)(nil),     // 21: ozone.datanode.HeartbeatReply
+	(*HeartbeatResponse)(nil),  // 21: ozone.datanode.HeartbeatResponse
 	(*TokenKey)(nil),           // 22: ozone.datanode.TokenKey
 	(*BlockToken)(nil),         // 23: ozone.datanode.BlockToken
 	(*Order)(nil),              // 24: ozone.datanode.Order
@@ -2938,8 +2938,8 @@ var file_dnpb_datanode_proto_depIdxs = []int32{
 	19, // 13: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
 	16, // 14: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ShardReport
 	32, // 15: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	24, // 16: ozone.datanode.HeartbeatReply.orders:type_name -> ozone.datanode.Order
-	22, // 17: ozone.datanode.HeartbeatReply.token_keys:type_name -> ozone.datanode.TokenKey
+	24, // 16: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	22, // 17: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
 	32, // 18: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
 	30, // 19: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
 	31, // 20: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer

@@ -299,7 +299,7 @@ func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Changes are executed exactly once: (client_id, sequence) identifies a change, and a retry gets
-	// the first answer. acked_below: the client has received the answers to all lower sequences, so
+	// the first response. acked_below: the client has received the responses to all lower sequences, so
 	// om may remove them. Reads leave these fields empty.
 	ClientId   string `protobuf:"bytes,1,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	Sequence   uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
@@ -1884,7 +1884,7 @@ type Operation struct {
 	// The request makes om's state larger for good, so it is refused while om's disk is full.
 	// SetBucket does not count: lifecycle rules are a way to free space.
 	Grows bool `protobuf:"varint,2,opt,name=grows,proto3" json:"grows,omitempty"`
-	// LEADER only: a client that got no answer may send the request again. READ and LOCAL
+	// LEADER only: a client that got no response may send the request again. READ and LOCAL
 	// requests can always be repeated, and changes if they have a client id.
 	Repeatable    bool `protobuf:"varint,3,opt,name=repeatable,proto3" json:"repeatable,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2784,7 +2784,7 @@ type VolumeInfo struct {
 	CreatedNs     int64                  `protobuf:"varint,4,opt,name=created_ns,json=createdNs,proto3" json:"created_ns,omitempty"`
 	ModifiedNs    int64                  `protobuf:"varint,5,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
 	Buckets       uint64                 `protobuf:"varint,6,opt,name=buckets,proto3" json:"buckets,omitempty"` // how many it holds
-	Usage         *Usage                 `protobuf:"bytes,20,opt,name=usage,proto3" json:"usage,omitempty"`     // only in answers to GetVolume and ListVolumes
+	Usage         *Usage                 `protobuf:"bytes,20,opt,name=usage,proto3" json:"usage,omitempty"`     // only in responses to GetVolume and ListVolumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3301,11 +3301,11 @@ type BucketInfo struct {
 	// kind → raft index of the last change of that document. A missing kind has none.
 	// Kinds: policy, cors, lifecycle, tagging, notification, website, logging.
 	Documents map[string]uint64 `protobuf:"bytes,16,rep,name=documents,proto3" json:"documents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Usage     *Usage            `protobuf:"bytes,20,opt,name=usage,proto3" json:"usage,omitempty"` // only in answers to GetBucket and ListBuckets
+	Usage     *Usage            `protobuf:"bytes,20,opt,name=usage,proto3" json:"usage,omitempty"` // only in responses to GetBucket and ListBuckets
 	// The scheme of erasure coding that was chosen for its data: "none", "auto" or a name such as
 	// "rs-4-2-1024k". "": the default of the cluster. Data are always written with `replication` first.
 	Scheme        string       `protobuf:"bytes,200,opt,name=scheme,proto3" json:"scheme,omitempty"`
-	History       *HistoryInfo `protobuf:"bytes,220,opt,name=history,proto3" json:"history,omitempty"` // only in answers to GetBucket, ListBuckets, ListDeletedBuckets and UndeleteBucket
+	History       *HistoryInfo `protobuf:"bytes,220,opt,name=history,proto3" json:"history,omitempty"` // only in responses to GetBucket, ListBuckets, ListDeletedBuckets and UndeleteBucket
 	Fork          *Fork        `protobuf:"bytes,221,opt,name=fork,proto3" json:"fork,omitempty"`       // set while the bucket is a fork whose keys are still being copied
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3569,7 +3569,7 @@ func (x *Usage) GetCountedTo() []byte {
 }
 
 // CountUsage counts up to limit more of the objects that were written before om counted them. The
-// answer is a Usage that is incomplete until the last step.
+// response is a Usage that is incomplete until the last step.
 type CountUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Limit         uint32                 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -3817,7 +3817,7 @@ func (x *SetQuota) GetObjects() uint64 {
 	return 0
 }
 
-// ObjectLock allows to lock versions. It has the default retention of new versions.
+// ObjectLock lets you lock versions. It has the default retention of new versions.
 type ObjectLock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Mode          string                 `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`  // GOVERNANCE, COMPLIANCE; "": no default
@@ -4470,7 +4470,7 @@ type BucketDocument struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Kind    string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Content []byte                 `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
-	Index   uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // of its last change; in answers only
+	Index   uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // of its last change; in responses only
 	// Of a policy: the ids of the users and roles that it names, by these names. om does not interpret them.
 	Principals    map[string]string `protobuf:"bytes,4,rep,name=principals,proto3" json:"principals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -5309,7 +5309,7 @@ type KeyInfo struct {
 	VersionId     string                 `protobuf:"bytes,13,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`           // "" is the null version
 	DeleteMarker  bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the key was deleted
 	Ordinal       uint32                 `protobuf:"varint,15,opt,name=ordinal,proto3" json:"ordinal,omitempty"`                               // within the entry; (generation, ordinal) orders versions
-	Latest        bool                   `protobuf:"varint,16,opt,name=latest,proto3" json:"latest,omitempty"`                                 // in answers only
+	Latest        bool                   `protobuf:"varint,16,opt,name=latest,proto3" json:"latest,omitempty"`                                 // in responses only
 	Acl           *ACL                   `protobuf:"bytes,17,opt,name=acl,proto3" json:"acl,omitempty"`                                        // unset: private
 	Retention     *Retention             `protobuf:"bytes,18,opt,name=retention,proto3" json:"retention,omitempty"`
 	LegalHold     bool                   `protobuf:"varint,19,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
@@ -7128,7 +7128,7 @@ type RenameKey struct {
 	Condition       *Condition             `protobuf:"bytes,171,opt,name=condition,proto3" json:"condition,omitempty"` // for the key `to`
 	SourceCondition *Condition             `protobuf:"bytes,172,opt,name=source_condition,json=sourceCondition,proto3" json:"source_condition,omitempty"`
 	ExpectedOwner   string                 `protobuf:"bytes,173,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
-	// If the same user repeats the request within a day, it gets the first answer, unless that was an
+	// If the same user repeats the request within a day, it gets the first response, unless that was an
 	// error. A different request with the same token fails with TOKEN_REUSED. "": no token.
 	Token         string `protobuf:"bytes,174,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -7664,11 +7664,11 @@ type UploadInfo struct {
 	ChecksumAlgorithm string                 `protobuf:"bytes,6,opt,name=checksum_algorithm,json=checksumAlgorithm,proto3" json:"checksum_algorithm,omitempty"`
 	ChecksumType      string                 `protobuf:"bytes,7,opt,name=checksum_type,json=checksumType,proto3" json:"checksum_type,omitempty"`
 	Bucket            *BucketInfo            `protobuf:"bytes,8,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	// Set once completed: an identical Complete gets the same answer for a day.
+	// Set once completed: an identical Complete gets the same response for a day.
 	CompletedNs     int64       `protobuf:"varint,9,opt,name=completed_ns,json=completedNs,proto3" json:"completed_ns,omitempty"`
 	CompletedDigest []byte      `protobuf:"bytes,10,opt,name=completed_digest,json=completedDigest,proto3" json:"completed_digest,omitempty"` // of the part list that won
 	CompletedEtag   string      `protobuf:"bytes,11,opt,name=completed_etag,json=completedEtag,proto3" json:"completed_etag,omitempty"`
-	CompletedKey    *KeyInfo    `protobuf:"bytes,12,opt,name=completed_key,json=completedKey,proto3" json:"completed_key,omitempty"` // the answer to repeat: no blocks, parts or metadata
+	CompletedKey    *KeyInfo    `protobuf:"bytes,12,opt,name=completed_key,json=completedKey,proto3" json:"completed_key,omitempty"` // the response to repeat: no blocks, parts or metadata
 	Acl             *ACL        `protobuf:"bytes,13,opt,name=acl,proto3" json:"acl,omitempty"`
 	Retention       *Retention  `protobuf:"bytes,14,opt,name=retention,proto3" json:"retention,omitempty"`
 	LegalHold       bool        `protobuf:"varint,15,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
@@ -9021,7 +9021,7 @@ type ContainerInfo struct {
 	Nodes       []string               `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"` // node ids of the replica set
 	CreatedNs   int64                  `protobuf:"varint,5,opt,name=created_ns,json=createdNs,proto3" json:"created_ns,omitempty"`
 	ModifiedNs  int64                  `protobuf:"varint,6,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
-	// From heartbeats, only in answers:
+	// From heartbeats, only in responses:
 	UsedBytes uint64         `protobuf:"varint,7,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	Blocks    uint64         `protobuf:"varint,8,opt,name=blocks,proto3" json:"blocks,omitempty"`
 	Replicas  []*ReplicaInfo `protobuf:"bytes,10,rep,name=replicas,proto3" json:"replicas,omitempty"` // GetContainer only
@@ -9037,9 +9037,9 @@ type ContainerInfo struct {
 	// Logged: of the AllocateBlocks for which it was created.
 	Scheme      string `protobuf:"bytes,201,opt,name=scheme,proto3" json:"scheme,omitempty"`
 	FixedScheme bool   `protobuf:"varint,202,opt,name=fixed_scheme,json=fixedScheme,proto3" json:"fixed_scheme,omitempty"`
-	// Only in answers: the scheme that it should have now, "none" for replicas; "" if om does not know it yet.
+	// Only in responses: the scheme that it should have now, "none" for replicas; "" if om does not know it yet.
 	WantedScheme  string `protobuf:"bytes,203,opt,name=wanted_scheme,json=wantedScheme,proto3" json:"wanted_scheme,omitempty"`
-	WaitsFor      string `protobuf:"bytes,204,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // only in answers: see EncodingReport.waiting_for; "" if it does not wait
+	WaitsFor      string `protobuf:"bytes,204,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // only in responses: see EncodingReport.waiting_for; "" if it does not wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10663,7 +10663,7 @@ type NodeInfo struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Node         *commonpb.Node         `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	RegisteredNs int64                  `protobuf:"varint,2,opt,name=registered_ns,json=registeredNs,proto3" json:"registered_ns,omitempty"`
-	// From heartbeats, only in answers:
+	// From heartbeats, only in responses:
 	Health          string      `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"` // HEALTHY, STALE, DEAD
 	Capacity        uint64      `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	Used            uint64      `protobuf:"varint,5,opt,name=used,proto3" json:"used,omitempty"`
@@ -11827,7 +11827,7 @@ type Role struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"` // LEADER, FOLLOWER, LEARNER; in GetGroup's answer of an empty om ""
+	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"` // LEADER, FOLLOWER, LEARNER; in GetGroup's response of an empty om ""
 	RaftAddress   string                 `protobuf:"bytes,4,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
 	Clock         string                 `protobuf:"bytes,100,opt,name=clock,proto3" json:"clock,omitempty"`     // "" if its clock is good; else what is wrong, in words
 	Trouble       string                 `protobuf:"bytes,101,opt,name=trouble,proto3" json:"trouble,omitempty"` // "" if it answers and is configured; else what is wrong, in words
@@ -11918,7 +11918,7 @@ type GetBackup struct {
 	Have     uint64 `protobuf:"varint,4,opt,name=have,proto3" json:"have,omitempty"`                           // raft index of the caller's newest backup; without later changes, there is no new one
 	MaxAgeNs int64  `protobuf:"varint,5,opt,name=max_age_ns,json=maxAgeNs,proto3" json:"max_age_ns,omitempty"` // maximum age of a backup that was made for another caller
 	// Id of a datanode that keeps backups automatically. Only a few datanodes get them. The others
-	// get the same answer as if nothing had changed.
+	// get the same response as if nothing had changed.
 	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13096,9 +13096,9 @@ type UserInfo struct {
 	CreatedNs     int64                  `protobuf:"varint,5,opt,name=created_ns,json=createdNs,proto3" json:"created_ns,omitempty"`
 	ModifiedNs    int64                  `protobuf:"varint,6,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
 	SealedSecret  []byte                 `protobuf:"bytes,7,opt,name=sealed_secret,json=sealedSecret,proto3" json:"sealed_secret,omitempty"` // encrypted with om's secret key; empty: revoked or never had one
-	Secret        string                 `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                                 // in answers to GetSecret only
-	HasSecret     bool                   `protobuf:"varint,9,opt,name=has_secret,json=hasSecret,proto3" json:"has_secret,omitempty"`         // in answers, which come without sealed_secret
-	IamVersion    uint64                 `protobuf:"varint,170,opt,name=iam_version,json=iamVersion,proto3" json:"iam_version,omitempty"`    // in answers to GetSecret VERIFY: IAMDocument.version of the user, 0 without a document
+	Secret        string                 `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                                 // in responses to GetSecret only
+	HasSecret     bool                   `protobuf:"varint,9,opt,name=has_secret,json=hasSecret,proto3" json:"has_secret,omitempty"`         // in responses, which come without sealed_secret
+	IamVersion    uint64                 `protobuf:"varint,170,opt,name=iam_version,json=iamVersion,proto3" json:"iam_version,omitempty"`    // in responses to GetSecret VERIFY: IAMDocument.version of the user, 0 without a document
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13588,7 +13588,7 @@ type IAMDocument struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`        // kind/name, such as user/alice
 	Content       []byte                 `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`  // in ChangeIAM, empty: deletes the document
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // IAMState.version of the last change; in rows and answers
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // IAMState.version of the last change; in rows and responses
 	Keys          []*AccessKey           `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`        // of a user, besides the one that has the user's name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13783,7 +13783,7 @@ func (x *ChangeIAM) GetDocuments() []*IAMDocument {
 }
 
 // GetIAM returns the documents that changed after a version. For the next page, `from` is
-// IAMState.next of the previous answer.
+// IAMState.next of the previous response.
 type GetIAM struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"` // 0: all documents
@@ -14232,7 +14232,7 @@ type ListenEvents struct {
 	Events        []string               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"` // as in notification configurations: s3:ObjectCreated:* and so on
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Suffix        string                 `protobuf:"bytes,4,opt,name=suffix,proto3" json:"suffix,omitempty"`
-	After         uint64                 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"` // `next` of the previous answer; 0: from now on, answered at once
+	After         uint64                 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"` // `next` of the previous response; 0: from now on, answered at once
 	WaitMs        uint32                 `protobuf:"varint,6,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -14410,7 +14410,7 @@ func (x *ForgetEvents) GetEvents() []*EventInfo {
 
 // At names a state of a bucket: the current version of each key after one entry of the log. Without
 // a field, it is the present. Errors: HISTORY_EXPIRED if om no longer has that state (the message
-// names the oldest time), SNAPSHOT_NOT_FOUND. Answers have the bucket's settings of today.
+// names the oldest time), SNAPSHOT_NOT_FOUND. Responses have the bucket's settings of today.
 type At struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Point:
@@ -14500,7 +14500,7 @@ type At_Snapshot struct {
 }
 
 type At_Index struct {
-	// A raft index from an answer of om. Unlike times and snapshots, it may lack a version that
+	// A raft index from a response of om. Unlike times and snapshots, it may lack a version that
 	// its writer overwrote in the second in which it was written.
 	Index uint64 `protobuf:"varint,3,opt,name=index,proto3,oneof"`
 }
@@ -14522,7 +14522,7 @@ type HistoryInfo struct {
 	Snapshots     uint32                 `protobuf:"varint,6,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	Schedule      *SnapshotSchedule      `protobuf:"bytes,7,opt,name=schedule,proto3" json:"schedule,omitempty"`                       // unset: none
 	ForkedFrom    string                 `protobuf:"bytes,8,opt,name=forked_from,json=forkedFrom,proto3" json:"forked_from,omitempty"` // volume/bucket; "": the bucket is not a fork
-	// Of a deleted bucket, also in the answer to UndeleteBucket:
+	// Of a deleted bucket, also in the response to UndeleteBucket:
 	DeletedNs int64  `protobuf:"varint,9,opt,name=deleted_ns,json=deletedNs,proto3" json:"deleted_ns,omitempty"`
 	DeletedBy string `protobuf:"bytes,10,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`
 	// The At.index before the deletions that emptied the bucket, and the time of the first. These are
@@ -15252,7 +15252,7 @@ func (x *Dropped) GetNext() []byte {
 }
 
 // ListDeletedBuckets lists the deleted buckets that still have past versions, in order of ids. The
-// answer is a BucketList, with ACLs. Several may have the same name. A bucket with snapshots cannot
+// response is a BucketList, with ACLs. Several may have the same name. A bucket with snapshots cannot
 // be deleted (BUCKET_NOT_EMPTY).
 type ListDeletedBuckets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -15331,7 +15331,7 @@ func (x *ListDeletedBuckets) GetLimit() uint32 {
 }
 
 // UndeleteBucket brings back a deleted bucket with its settings, documents, quota and history, but
-// empty. The answer is the bucket. The client then undoes to HistoryInfo.emptied_index, or to a time.
+// empty. The response is the bucket. The client then undoes to HistoryInfo.emptied_index, or to a time.
 // Errors: BUCKET_NOT_FOUND, BUCKET_ALREADY_EXISTS if the name is taken, and VOLUME_NOT_FOUND, except
 // for an S3 bucket, whose volume is created again.
 type UndeleteBucket struct {
@@ -15387,7 +15387,7 @@ func (x *UndeleteBucket) GetName() string {
 }
 
 // CreateSnapshot gives a name to a state of a bucket, which then stays until the snapshot is deleted.
-// The answer is a SnapshotInfo. A bucket has at most 1000. Error: SNAPSHOT_ALREADY_EXISTS.
+// The response is a SnapshotInfo. A bucket has at most 1000. Error: SNAPSHOT_ALREADY_EXISTS.
 type CreateSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
@@ -16039,7 +16039,7 @@ func (x *KeyChange) GetTo() *KeyInfo {
 	return nil
 }
 
-// ForkBucket creates a bucket with the keys of a state of another, which share its blocks. The answer
+// ForkBucket creates a bucket with the keys of a state of another, which share its blocks. The response
 // is the new bucket. It can be read and written at once, while the leader copies the keys. Until
 // BucketInfo.fork is unset, its usage is too low, and requests to fork it, delete it or enable its
 // versioning get UNAVAILABLE. The objects belong to the owner of the fork, and have no ACLs, locks or
@@ -16349,7 +16349,7 @@ func (x *ExpireMoments) GetBeforeNs() int64 {
 	return 0
 }
 
-// CopyFork copies the next page of keys to a fork. The answer is the bucket.
+// CopyFork copies the next page of keys to a fork. The response is the bucket.
 type CopyFork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`

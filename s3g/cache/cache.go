@@ -112,14 +112,14 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 	if ok && u.now().Before(k.until) {
 		return k.value, k.err
 	}
-	answer := u.group.DoChan(name, func() (any, error) {
+	response := u.group.DoChan(name, func() (any, error) {
 		// The lookup continues if the request that started it ends, because others wait for it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
 		return u.refresh(ctx, name)
 	})
 	select {
-	case a := <-answer:
+	case a := <-response:
 		v, _ := a.Val.(V)
 		return v, a.Err
 	case <-ctx.Done():

@@ -109,7 +109,7 @@ func (c *conn) Read(p []byte) (int, error) {
 // Write writes p, or the S3 form of a response by net/http itself.
 func (c *conn) Write(p []byte) (int, error) {
 	if c.unhandled.Load() {
-		if early := earlyAnswer(p); early != nil {
+		if early := earlyResponse(p); early != nil {
 			_, err := c.write(early)
 			c.linger.conn(c.TCPConn) // net/http closes the connection next
 			return len(p), err

@@ -31,9 +31,9 @@ var tooManyConnections = []byte(
 // and before any handler runs. conn.Write replaces these responses with S3 XML. With TLS they
 // stay as they are.
 
-// earlyAnswer returns the replacement for p, which net/http wrote before a handler ran, or nil
+// earlyResponse returns the replacement for p, which net/http wrote before a handler ran, or nil
 // if p is not an error.
-func earlyAnswer(p []byte) []byte {
+func earlyResponse(p []byte) []byte {
 	line, _, _ := bytes.Cut(p, []byte("\r\n"))
 	_, status, _ := bytes.Cut(line, []byte(" "))
 	code, _, _ := bytes.Cut(status, []byte(" "))

@@ -167,7 +167,7 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, code Code) (string, 
 }
 
 // redeemErrors are the codes in RFC 6749 for a refused code. Anyone can send codes, so nothing else of the provider's
-// answer is shown.
+// response is shown.
 var redeemErrors = []string{
 	"invalid_request", "invalid_client", "invalid_grant",
 	"unauthorized_client", "unsupported_grant_type", "invalid_scope",

@@ -84,7 +84,7 @@ func serve(t testing.TB, s *Service, r Request, form ...string) (status int, bod
 		r.Form.Set(form[i], form[i+1])
 	}
 	answer := httptest.NewRecorder()
-	_ = s.Serve(t.Context(), answer, &r) // the error is in the answer
+	_ = s.Serve(t.Context(), answer, &r) // the error is in the response
 	return answer.Code, answer.Body.String()
 }
 

@@ -182,11 +182,11 @@ type fetched struct {
 	turn    chan struct{} // has room for one request at a time
 	tried   time.Time
 	waiting atomic.Int32
-	last    atomic.Pointer[answer]
+	last    atomic.Pointer[response]
 }
 
-// answer is a response, or the error in place of one.
-type answer struct {
+// response is what the provider has sent, or the error in its place.
+type response struct {
 	got    time.Time
 	status int
 	header http.Header
@@ -200,7 +200,7 @@ func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 	e := f.known[r.URL.String()]
 	if e == nil {
 		e = &fetched{turn: make(chan struct{}, 1)}
-		e.last.Store(&answer{err: errFetching})
+		e.last.Store(&response{err: errFetching})
 		f.known[r.URL.String()] = e // the URLs are those of providers that administrators have created
 	}
 	f.mu.Unlock()
@@ -226,10 +226,10 @@ func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // fetch sends the request. If that fails, an earlier good response remains valid for staleFor. The response is for all
 // callers, so it does not matter if the client of this one closes its connection.
-func fetch(r *http.Request, next http.RoundTripper, now time.Time, earlier *answer) *answer {
+func fetch(r *http.Request, next http.RoundTripper, now time.Time, earlier *response) *response {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), fetchTimeout)
 	defer cancel()
-	a := &answer{got: now}
+	a := &response{got: now}
 	resp, err := next.RoundTrip(r.WithContext(ctx))
 	if err == nil {
 		a.status, a.header = resp.StatusCode, resp.Header

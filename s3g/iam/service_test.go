@@ -203,7 +203,7 @@ func TestARNsWithoutAccount(t *testing.T) {
 	}
 }
 
-// Programs ask for these before they change something, and expect these answers.
+// Programs ask for these before they change something, and expect these responses.
 func TestWhatNeverExists(t *testing.T) {
 	s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 	for action, want := range map[string]int{"ListSAMLProviders": 200, "ListServerCertificates": 200,

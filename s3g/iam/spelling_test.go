@@ -123,7 +123,7 @@ func try(t testing.TB, initial *memory, operation, parameter, value string) atte
 	form.Set(parameter, value)
 	a := attempt{m, httptest.NewRecorder()}
 	_ = s.Serve(t.Context(), a.answer, &Request{Form: form,
-		Caller: state.caller(state.Identity(User, "helper"))}) // also in the answer
+		Caller: state.caller(state.Identity(User, "helper"))}) // also in the response
 	return a
 }
 

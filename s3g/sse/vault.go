@@ -67,20 +67,20 @@ var keyName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$`)
 // wrapped key: Unwrap needs the same one. The result also has the id of the key for clients and for Unwrap.
 func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) ([]byte, string, error) {
 	keyID = cmp.Or(keyID, v.cfg.Key)
-	answer, err := v.call(ctx, "encrypt", keyID, vaultRequest{
+	response, err := v.call(ctx, "encrypt", keyID, vaultRequest{
 		Plaintext: base64.StdEncoding.EncodeToString(key[:]), AssociatedData: encryptionContext,
 	})
-	return []byte(answer.Ciphertext), keyID, err
+	return []byte(response.Ciphertext), keyID, err
 }
 
 // Unwrap decrypts the result of Wrap.
 func (v *Vault) Unwrap(ctx context.Context, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
-	answer, err := v.call(ctx, "decrypt",
+	response, err := v.call(ctx, "decrypt",
 		id, vaultRequest{Ciphertext: string(wrapped), AssociatedData: encryptionContext})
 	if err != nil {
 		return key, err
 	}
-	raw, err := base64.StdEncoding.DecodeString(answer.Plaintext)
+	raw, err := base64.StdEncoding.DecodeString(response.Plaintext)
 	if err != nil || len(raw) != KeySize {
 		return key, errors.New("sse: Vault's answer is not a key")
 	}
@@ -94,58 +94,58 @@ type vaultRequest struct {
 	AssociatedData string `json:"associated_data,omitempty"` // base64, as the context is
 }
 
-type vaultAnswer struct {
+type vaultResponse struct {
 	Plaintext  string `json:"plaintext"`
 	Ciphertext string `json:"ciphertext"`
 }
 
 // call performs one transit operation with a key.
-func (v *Vault) call(ctx context.Context, operation, keyID string, body vaultRequest) (vaultAnswer, error) {
+func (v *Vault) call(ctx context.Context, operation, keyID string, body vaultRequest) (vaultResponse, error) {
 	name := keyID[strings.LastIndexByte(keyID, '/')+1:]
 	if !keyName.MatchString(name) {
-		return vaultAnswer{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
+		return vaultResponse{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
 	}
 	token, err := os.ReadFile(v.cfg.TokenFile)
 	if err != nil {
-		return vaultAnswer{}, fmt.Errorf("sse: the token of Vault: %w", err)
+		return vaultResponse{}, fmt.Errorf("sse: the token of Vault: %w", err)
 	}
 	raw, err := json.Marshal(body)
 	if err != nil {
-		return vaultAnswer{}, fmt.Errorf("sse: %w", err)
+		return vaultResponse{}, fmt.Errorf("sse: %w", err)
 	}
 	to := v.base.JoinPath("v1", v.cfg.Mount, operation, v.cfg.Prefix+name).String()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(raw))
 	if err != nil {
-		return vaultAnswer{}, fmt.Errorf("sse: %w", err)
+		return vaultResponse{}, fmt.Errorf("sse: %w", err)
 	}
 	req.Header.Set("X-Vault-Token", strings.TrimSpace(string(token)))
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := v.http.Do(req)
 	if err != nil {
-		return vaultAnswer{}, fmt.Errorf("sse: Vault: %w", err)
+		return vaultResponse{}, fmt.Errorf("sse: Vault: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	return readAnswer(resp, keyID)
+	return readResponse(resp, keyID)
 }
 
-// maxAnswer limits the size of a response.
-const maxAnswer = 64 << 10
+// maxResponse limits the size of a response.
+const maxResponse = 64 << 10
 
-func readAnswer(resp *http.Response, keyID string) (vaultAnswer, error) {
+func readResponse(resp *http.Response, keyID string) (vaultResponse, error) {
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusBadRequest, http.StatusNotFound:
-		return vaultAnswer{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
+		return vaultResponse{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
 	case http.StatusForbidden:
-		return vaultAnswer{}, fmt.Errorf("%w the key %q", ErrKMSDenied, keyID)
+		return vaultResponse{}, fmt.Errorf("%w the key %q", ErrKMSDenied, keyID)
 	default:
-		return vaultAnswer{}, fmt.Errorf("sse: Vault answers %s", resp.Status)
+		return vaultResponse{}, fmt.Errorf("sse: Vault answers %s", resp.Status)
 	}
 	var doc struct {
-		Data vaultAnswer `json:"data"`
+		Data vaultResponse `json:"data"`
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&doc); err != nil {
-		return vaultAnswer{}, fmt.Errorf("sse: Vault's answer: %w", err)
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&doc); err != nil {
+		return vaultResponse{}, fmt.Errorf("sse: Vault's answer: %w", err)
 	}
 	return doc.Data, nil
 }

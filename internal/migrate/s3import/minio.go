@@ -74,10 +74,10 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) {
 	if im.Overwrite {
 		query.Set("overwrite", "true")
 	}
-	answer, err := im.to.admin.Send(ctx, http.MethodPut, "import-iam-v2", query, zipped)
+	response, err := im.to.admin.Send(ctx, http.MethodPut, "import-iam-v2", query, zipped)
 	var result api.ImportResult
 	if err == nil {
-		err = json.Unmarshal(answer, &result)
+		err = json.Unmarshal(response, &result)
 	}
 	if err != nil { // in open mode every key works without users
 		im.report(Problem{Reason: notUsers + err.Error(), Permanent: isStatus(err, http.StatusBadRequest)})
@@ -99,11 +99,11 @@ func isStatus(err error, status int) bool {
 
 // quota returns the size limit of a bucket in bytes, 0 for none.
 func (s *store) quota(ctx context.Context, bucket string) (uint64, error) {
-	answer, err := s.admin.Send(ctx, http.MethodGet, "get-bucket-quota", url.Values{"bucket": {bucket}}, nil)
+	response, err := s.admin.Send(ctx, http.MethodGet, "get-bucket-quota", url.Values{"bucket": {bucket}}, nil)
 	if err != nil {
 		return 0, err
 	}
-	return readQuota(answer)
+	return readQuota(response)
 }
 
 // readQuota returns the bytes of a quota of MinIO.

@@ -128,10 +128,10 @@ func (b *bucketImport) begin(ctx context.Context, c copied, h http.Header, p *pi
 	if err != nil {
 		return "", err
 	}
-	var answer struct{ UploadId string } //nolint:revive // the name is S3's
-	err = xml.NewDecoder(resp.Body).Decode(&answer)
+	var response struct{ UploadId string } //nolint:revive // the name is S3's
+	err = xml.NewDecoder(resp.Body).Decode(&response)
 	p.opaque = p.opaque || opaqueETag(resp.Header)
-	return answer.UploadId, errors.Join(err, resp.Body.Close())
+	return response.UploadId, errors.Join(err, resp.Body.Close())
 }
 
 // upload copies the parts, several at a time. Their ETags must combine to the ETag of the object.
@@ -195,13 +195,13 @@ func (b *bucketImport) part(ctx context.Context, c copied, id string, number int
 	if resp.ContentLength < 0 {
 		return "", 0, errors.New("the source does not say how long the part is")
 	}
-	answer, err := b.put(ctx, request{
+	response, err := b.put(ctx, request{
 		key: c.key, query: url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(number)}}, size: resp.ContentLength,
 	}, resp.Body)
 	if err != nil {
 		return "", 0, err
 	}
-	return unquoted(answer.Get("Etag")), resp.ContentLength, nil
+	return unquoted(response.Get("Etag")), resp.ContentLength, nil
 }
 
 // joinedETag returns the ETag of a multipart object: the MD5 of the MD5s of its parts, and their

@@ -39,12 +39,12 @@ var ErrNoAPI = errors.New("the store has no admin API of MinIO")
 // Send sends a request and returns the body of the response. The error is an *Error, ErrNoAPI, or that of the
 // connection.
 func (c *Client) Send(ctx context.Context, method, operation string, query url.Values, body []byte) ([]byte, error) {
-	answer, err := c.Open(ctx, method, operation, query, body)
+	response, err := c.Open(ctx, method, operation, query, body)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Close() }()
-	return io.ReadAll(answer)
+	defer func() { _ = response.Close() }()
+	return io.ReadAll(response)
 }
 
 // Open is Send for responses that are long or endless.
@@ -68,12 +68,12 @@ func (c *Client) Open(ctx context.Context, method, operation string, query url.V
 		return resp.Body, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return nil, err
 	}
 	failure := &Error{Status: resp.StatusCode}
-	if json.Unmarshal(answer, failure) != nil || failure.Code == "" {
+	if json.Unmarshal(response, failure) != nil || failure.Code == "" {
 		return nil, fmt.Errorf("%w: %s", ErrNoAPI, resp.Status)
 	}
 	return nil, failure

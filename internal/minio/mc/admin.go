@@ -45,10 +45,10 @@ func (s *session) newInfoCommand() *cobra.Command {
 					Drives                   []struct{ State string }
 				}
 			}
-			var answer json.RawMessage
-			err := a.get(ctx, "info", nil, false, &answer)
+			var response json.RawMessage
+			err := a.get(ctx, "info", nil, false, &response)
 			if err == nil {
-				err = json.Unmarshal(answer, &info)
+				err = json.Unmarshal(response, &info)
 			}
 			if err != nil {
 				return err
@@ -61,7 +61,7 @@ func (s *session) newInfoCommand() *cobra.Command {
 					fmt.Fprintf(&text, "   Drive: %s\n", d.State)
 				}
 			}
-			return s.print(document{"info": answer}, "%s\n%s used, %s, %s\n", text.String(),
+			return s.print(document{"info": response}, "%s\n%s used, %s, %s\n", text.String(),
 				humanize.IBytes(info.Usage.Size),
 				english.Plural(info.Buckets.Count, "bucket", ""), english.Plural(info.Objects.Count, "object", ""))
 		})

@@ -41,14 +41,14 @@ func (a *adminAPI) send(ctx context.Context, method, operation string, query url
 
 // get reads a document into out. encrypted says whether it has secrets.
 func (a *adminAPI) get(ctx context.Context, operation string, query url.Values, encrypted bool, out any) error {
-	answer, err := a.send(ctx, http.MethodGet, operation, query, nil)
+	response, err := a.send(ctx, http.MethodGet, operation, query, nil)
 	if err == nil && encrypted {
-		answer, err = api.Decrypt(a.SecretKey, answer)
+		response, err = api.Decrypt(a.SecretKey, response)
 	}
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(answer, out)
+	return json.Unmarshal(response, out)
 }
 
 // put sends an encrypted document. If out is not nil, the response has one too.
@@ -61,12 +61,12 @@ func (a *adminAPI) put(ctx context.Context, method, operation string, query url.
 	if err != nil {
 		return err
 	}
-	answer, err := a.send(ctx, method, operation, query, body)
+	response, err := a.send(ctx, method, operation, query, body)
 	if err != nil || out == nil {
 		return err
 	}
-	if answer, err = api.Decrypt(a.SecretKey, answer); err != nil {
+	if response, err = api.Decrypt(a.SecretKey, response); err != nil {
 		return err
 	}
-	return json.Unmarshal(answer, out)
+	return json.Unmarshal(response, out)
 }

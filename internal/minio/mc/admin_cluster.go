@@ -19,15 +19,15 @@ import (
 // newClusterCommand returns the commands that export users and the settings of buckets, and import them.
 func (s *session) newClusterCommand() *cobra.Command {
 	importUsers := s.newImportCommand("Import users, groups, policies and access keys", "import-iam-v2",
-		func(answer []byte) ([]string, error) {
+		func(response []byte) ([]string, error) {
 			var r api.ImportResult
-			err := json.Unmarshal(answer, &r)
+			err := json.Unmarshal(response, &r)
 			return r.Failed.All(), err
 		})
 	importBuckets := s.newImportCommand("Create buckets with their settings", "import-bucket-metadata",
-		func(answer []byte) ([]string, error) {
+		func(response []byte) ([]string, error) {
 			var r api.BucketResult
-			err := json.Unmarshal(answer, &r)
+			err := json.Unmarshal(response, &r)
 			var failed []string
 			for _, name := range slices.Sorted(maps.Keys(r.Buckets)) {
 				for _, reason := range r.Buckets[name].Errors() {
@@ -44,17 +44,17 @@ func (s *session) newClusterCommand() *cobra.Command {
 
 // newImportCommand returns the command that sends a file. failures returns what was not imported.
 func (s *session) newImportCommand(short, operation string,
-	failures func(answer []byte) ([]string, error)) *cobra.Command {
+	failures func(response []byte) ([]string, error)) *cobra.Command {
 	return s.adminCommand("import ALIAS FILE", short, func(ctx context.Context, a *adminAPI, args []string) error {
 		zipped, err := os.ReadFile(args[0])
 		if err != nil {
 			return err
 		}
-		answer, err := a.send(ctx, http.MethodPut, operation, nil, zipped)
+		response, err := a.send(ctx, http.MethodPut, operation, nil, zipped)
 		if err != nil {
 			return err
 		}
-		failed, err := failures(answer)
+		failed, err := failures(response)
 		for _, f := range failed {
 			fmt.Fprintln(s.out, "not imported:", f)
 		}

@@ -7,7 +7,7 @@
 //	       dnpb.BlockToken, protobuf
 //	[32]   HMAC-SHA256 of all that is before, with the key that the message names
 //
-// om creates the keys and sends them to datanodes in the replies to their heartbeats.
+// om creates the keys and sends them to datanodes in the responses to their heartbeats.
 // dnpb.BlockToken defines what a token permits: to read or write one block, or to read a whole
 // container, the maximum length of the block, the expiry, and the user for whom it was created.
 package blocktoken

@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// addReported adds to an answer what is not in the tables but known from heartbeats, such as health and
+// addReported adds to a response what is not in the tables but known from heartbeats, such as health and
 // used space.
 func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 	switch r := resp.Result.(type) {
@@ -36,7 +36,7 @@ func (s *Server) addContainers(tx *table.Txn, list []*ompb.ContainerInfo, replic
 		c.UsedBytes, c.Blocks = s.view.Usage(c.Id, c.Nodes)
 	}
 	if t := s.currentTerm(); t != nil {
-		t.repl.AddHealth(tx, list, replicas)
+		t.repair.AddHealth(tx, list, replicas)
 	}
 }
 

@@ -193,12 +193,12 @@ func TestRecommissionWinsARace(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	id := startNodes(t, s, 1)[0].beat.Node.Id
-	ctx, repl := testContext(t), s.currentTerm().repl
+	ctx, repair := testContext(t), s.currentTerm().repair
 	for _, seen := range []ompb.NodeState{ompb.Decommissioning, ompb.EnteringMaintenance} {
 		setNodeState(t, s, id, seen)
 		round := s.currentTerm().nodes.Get(id)
 		setNodeState(t, s, id, ompb.InService)
-		if err := repl.AdvanceNode(ctx, round, ompb.Decommissioned); err != nil {
+		if err := repair.AdvanceNode(ctx, round, ompb.Decommissioned); err != nil {
 			t.Fatal(err)
 		}
 		if got := nodeInfo(t, s, id).State(); got != ompb.InService {
