@@ -28,9 +28,9 @@ type PutOptions struct {
 	Storage ReplicationConfig
 	Post    bool // the object was uploaded with an HTML form; for events
 	// Modified is the date of the version of another store that this is a copy of; zero: now.
-	Modified   time.Time
-	VersionID  string // of that version; "": a new one
-	Protection        // not used by PutPart
+	Modified  time.Time
+	VersionID string // of that version; "": a new one
+	Protection
 	// WriteOffset, if it is set, appends body to the object, which must have this size. With 0, the
 	// object may also be new. An existing object keeps its Meta and Protection.
 	WriteOffset *uint64
@@ -103,7 +103,7 @@ func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string
 	}
 	o := objectFrom(resp.GetKey())
 	if bs := o.blocks.blocks; len(bs) > 0 && len(bs[0].GetToken()) > 0 {
-		o.blocks.again = &ompb.GetKey{
+		o.blocks.renewal = &ompb.GetKey{
 			Ref:           op.Ref,
 			Key:           op.Key,
 			VersionId:     cmp.Or(o.VersionID, "null"),

@@ -27,7 +27,7 @@ type Reader interface {
 type blockList struct {
 	blocks    []*commonpb.Block
 	locations map[uint64]*ompb.Replicas // by container
-	again     *ompb.GetKey              // request that returns the list again, with new block tokens
+	renewal   *ompb.GetKey              // request that returns the list again, with new block tokens
 	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of keep
 }
 
@@ -151,7 +151,7 @@ func (r *objectReader) next() (*chunk, error) {
 // during a long read, it asks om for new ones.
 func (r *objectReader) fetch(p piece) (*chunk, error) {
 	ch, err := r.fetcher.fetch(r.ctx, p)
-	if !errors.Is(err, ozerr.BlockTokenRefused) || r.list.again == nil {
+	if !errors.Is(err, ozerr.BlockTokenRefused) || r.list.renewal == nil {
 		return ch, err
 	}
 	if err := r.c.renew(r.ctx, &r.list); err != nil {

@@ -120,7 +120,8 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 			continue
 		case <-patience.C:
 			if asked == len(order) { // a datanode client that ignores its deadline
-				return response{}, ozerr.New(ozerr.Unavailable, "reading: no replica answered in %v", f.c.cfg.ReadTimeout)
+				return response{}, ozerr.New(ozerr.Unavailable, "reading: no replica answered in %v",
+					f.c.cfg.ReadTimeout)
 			}
 		case <-ctx.Done():
 			return response{}, ozerr.Ended(ctx, "reading")

@@ -69,7 +69,7 @@ func (c *Client) whereabouts(ctx context.Context, container uint64) *ompb.Replic
 // renew asks om for the list again. Only tokens and replicas may have changed, and bytes may have
 // been appended to the object.
 func (c *Client) renew(ctx context.Context, l *blockList) error {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: l.again}})
+	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: l.renewal}})
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *Client) renew(ctx context.Context, l *blockList) error {
 	blocks := resp.GetKey().GetKey().GetBlocks()
 	blocks = blocks[:min(len(blocks), len(l.blocks))]
 	if !slices.EqualFunc(blocks, l.blocks, same) {
-		return ozerr.New(ozerr.KeyNotFound, "key %q was replaced while it was read", l.again.Key)
+		return ozerr.New(ozerr.KeyNotFound, "key %q was replaced while it was read", l.renewal.Key)
 	}
 	l.blocks, l.locations = blocks, resp.GetKey().GetLocations()
 	return nil

@@ -27,8 +27,8 @@ type lease struct {
 	expires  time.Time
 	token    []byte    // sent with every write; secure mode only
 	ends     time.Time // the block must be complete before this time; zero: no limit
-	// despite is set if om had no leases without recently failed nodes.
-	despite bool
+	// onFailedNodes allows replicas on nodes that failed recently: om had no leases without them.
+	onFailedNodes bool
 }
 
 // blockKind says how a block is to be stored. Blocks of different kinds are in different containers.
@@ -109,7 +109,7 @@ func (p *leasePool) usable(l lease, now time.Time) bool {
 	if !now.Before(l.expires) || p.c.health.closed.has(l.id.GetContainer()) {
 		return false
 	}
-	if l.despite {
+	if l.onFailedNodes {
 		return true
 	}
 	for _, n := range l.replicas {
@@ -164,7 +164,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 	return p.request(ctx, op, len(nodes) > 0)
 }
 
-func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, despite bool) ([]lease, error) {
+func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFailedNodes bool) ([]lease, error) {
 	asked := time.Now()
 	resp, err := p.c.submit(ctx, &ompb.Request{Op: &ompb.Request_AllocateBlocks{AllocateBlocks: op}})
 	if err != nil {
@@ -181,7 +181,7 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, despit
 		l := lease{
 			id: g.GetId(), replicas: g.GetReplicas(), size: size,
 			min:     min(max(int(g.GetMinReplicas()), 1), len(g.GetReplicas())),
-			expires: asked.Add(time.Duration(granted.GetValidNs())), despite: despite, token: g.GetToken(),
+			expires: asked.Add(time.Duration(granted.GetValidNs())), onFailedNodes: onFailedNodes, token: g.GetToken(),
 		}
 		if valid := time.Duration(granted.GetTokenValidNs()); valid > 0 {
 			l.expires = asked.Add(min(time.Duration(granted.GetValidNs()), valid/2))

@@ -10,16 +10,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-const (
-	// overtime is how long the client waits for a call on a datanode after its deadline, before
-	// it abandons the call.
-	overtime      = 200 * time.Millisecond
-	reportTimeout = 5 * time.Second
-	maxReports    = 8 // concurrent reports; further ones are dropped, because om does not depend on them
-)
+// overtime is how long the client waits for a call on a datanode after its deadline, before
+// it abandons the call.
+const overtime = 200 * time.Millisecond
 
 // replicaError is a replica that did not take a write, and why.
 type replicaError struct {
@@ -136,9 +131,9 @@ func (c *Client) writeTo(ctx context.Context, n *commonpb.Node, req *dnpb.WriteR
 	waiting func()) error {
 	node := c.nodes.Node(n)
 	return Attempt(ctx, c.cfg.WriteTimeout, waiting, func(ctx context.Context) error {
-		for again := false; ; again = true {
+		for retried := false; ; retried = true {
 			err := node.Write(ctx, req, data)
-			if !errors.Is(err, ozerr.Unavailable) || (again && !isBusy(err)) || !ticks.Sleep(ctx, c.cfg.Hiccup) {
+			if !errors.Is(err, ozerr.Unavailable) || (retried && !isBusy(err)) || !ticks.Sleep(ctx, c.cfg.Hiccup) {
 				return err
 			}
 		}
@@ -149,46 +144,4 @@ func (c *Client) writeTo(ctx context.Context, n *commonpb.Node, req *dnpb.WriteR
 func isBusy(err error) bool {
 	e, ok := errors.AsType[*ozerr.Error](err)
 	return ok && e.Detail == ozerr.Busy
-}
-
-// blame handles the failure of a replica. The next writes avoid the container, and possibly the
-// node, and om gets a report.
-func (c *Client) blame(ctx context.Context, id *commonpb.BlockID, f replicaError) {
-	if ctx.Err() != nil { // the caller gave up; the datanode is not to blame
-		return
-	}
-	c.health.closed.add(id.GetContainer(), closedFor)
-	switch ozerr.CodeOf(f.err) {
-	case ozerr.ContainerClosed, ozerr.BlockTokenRefused:
-		return // this is normal: containers close, and clocks differ
-	case ozerr.BlockConflict, ozerr.BlockNotFound, ozerr.ContainerNotFound, ozerr.InvalidRequest, ozerr.InvalidArgument:
-		// The node works, but this replica has lost its uncommitted bytes.
-	case ozerr.DiskFull:
-		c.health.nodeFull(f.node.GetId())
-	default:
-		c.health.nodeFailed(f.node.GetId())
-	}
-	key := replicaKey{container: id.GetContainer(), node: f.node.GetId()}
-	c.report(key, &ompb.ReportBadReplica{
-		Block: id, NodeId: f.node.GetId(), Reason: f.err.Error(), CloseContainer: true,
-	})
-}
-
-// report reports a bad replica to om, in the background and once for each fault.
-func (c *Client) report(key replicaKey, op *ompb.ReportBadReplica) {
-	if !c.health.reported.claim(key, c.cfg.AvoidFor) {
-		return
-	}
-	select {
-	case c.reports <- struct{}{}:
-	default:
-		return
-	}
-	c.wg.Go(func() {
-		defer func() { <-c.reports }()
-		ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
-		defer cancel()
-		// An error does not matter, because om also learns this from heartbeats and container reports.
-		_, _ = c.submit(ctx, &ompb.Request{Op: &ompb.Request_ReportBadReplica{ReportBadReplica: op}})
-	})
 }

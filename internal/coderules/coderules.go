@@ -1,4 +1,4 @@
 // Package coderules contains only tests. They check which packages may import each other, according
-// to the layers in docs/design.md, and which words the project avoids. The rules for imports are also
-// in .golangci.yml for editors. The tests need only the go command.
+// to the layers in docs/design.md, and which words the project avoids. The tests
+// need only the go command.
 package coderules

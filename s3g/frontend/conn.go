@@ -40,7 +40,7 @@ func (l *listener) Accept() (net.Conn, error) {
 type conn struct {
 	*net.TCPConn
 	stall   time.Duration
-	plain   bool
+	plain   bool // as in listener
 	linger  *linger
 	buffers *sync.Pool
 
