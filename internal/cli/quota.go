@@ -65,8 +65,7 @@ func QuotaFlags(f *pflag.FlagSet, c *client.QuotaChange) {
 		if err != nil || n <= 0 {
 			return errors.New("want a size such as 512MB or 10GB")
 		}
-		limit := uint64(n)
-		c.Bytes = &limit
+		c.Bytes = new(uint64(n))
 		return nil
 	}
 	f.Func("space-quota", "largest total `size` of the objects, such as 10GB", bytes)

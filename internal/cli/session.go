@@ -81,6 +81,14 @@ func (s *Session) Printf(format string, args ...any) error {
 	return err
 }
 
+// Done prints that a change was made, or else returns err, its result.
+func (s *Session) Done(err error, format string, args ...any) error {
+	if err != nil {
+		return err
+	}
+	return s.Printf(format, args...)
+}
+
 // AdminKey reads the admin key from the configured file. It returns nil in open mode if no
 // file is configured. A configured file is used in open mode too, because
 // ozone.security.enabled may be set on the servers only.

@@ -42,10 +42,8 @@ or when another om becomes leader.
 					b := &client.Balancer{Threshold: threshold / 100, MaxBytes: gigabytes << 30}
 					return printPlan(ctx, c, client.Assumption{Balancer: b}, s.Out)
 				}
-				if err := c.StartBalancer(ctx, threshold/100, gigabytes<<30); err != nil {
-					return err
-				}
-				return s.Printf("Container Balancer started successfully.\n")
+				err := c.StartBalancer(ctx, threshold/100, gigabytes<<30)
+				return s.Done(err, "Container Balancer started successfully.\n")
 			})
 		},
 	}
@@ -65,10 +63,7 @@ func newBalancerStopCommand(s *cli.Session) *cobra.Command {
 
   ozone admin containerbalancer stop`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			if err := c.StopBalancer(ctx); err != nil {
-				return err
-			}
-			return s.Printf("Container Balancer stopped.\n")
+			return s.Done(c.StopBalancer(ctx), "Container Balancer stopped.\n")
 		}),
 	}
 }

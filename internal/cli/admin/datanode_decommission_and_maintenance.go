@@ -18,7 +18,6 @@ import (
 const (
 	opInService       = "IN_SERVICE"
 	opDecommissioning = "DECOMMISSIONING"
-	opDecommissioned  = "DECOMMISSIONED"
 	opEntering        = "ENTERING_MAINTENANCE"
 )
 

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,17 +106,11 @@ func describeStored(s client.Stored) string {
 
 // describeWait explains a reason why a container is not converted yet.
 func describeWait(reason string) string {
-	switch reason {
-	case "close":
-		return "until full or closed"
-	case "fence":
-		return "for unfinished writes"
-	case "datanodes":
-		return "for more healthy datanodes with space"
-	case "upgrade":
-		return "until the upgrade is finalized"
-	case "turn":
-		return "for the conversion"
-	}
-	return "for " + reason
+	return cmp.Or(map[string]string{
+		"close":     "until full or closed",
+		"fence":     "for unfinished writes",
+		"datanodes": "for more healthy datanodes with space",
+		"upgrade":   "until the upgrade is finalized",
+		"turn":      "for the conversion",
+	}[reason], "for "+reason)
 }

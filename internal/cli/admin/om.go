@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -77,14 +76,11 @@ not fail, because clients follow the leader.
 				return cli.Usagef("-n and -r cannot be combined")
 			}
 			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
-				if err := c.TransferLeadership(ctx, node); err != nil {
-					return err
-				}
 				to := ""
 				if node != "" {
 					to = " to " + node
 				}
-				return s.Printf("Transfer leadership successfully%s.\n", to)
+				return s.Done(c.TransferLeadership(ctx, node), "Transfer leadership successfully%s.\n", to)
 			})
 		},
 	}
@@ -105,7 +101,7 @@ join again, empty its directory.
 
   ozone admin om decommission -nodeid om3`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			return runOMDecommission(ctx, node, host, c, s.Out)
+			return runOMDecommission(ctx, s, node, host, c)
 		}),
 	}
 	cmd.Flags().StringVar(&node, "nodeid", "", "`id` of the om")
@@ -116,7 +112,7 @@ join again, empty its directory.
 
 // runOMDecommission removes node from the group. If node leads, another om becomes leader
 // first.
-func runOMDecommission(ctx context.Context, node, host string, c cli.Nodes, out io.Writer) error {
+func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c cli.Nodes) error {
 	list, err := c.Roles(ctx)
 	if err != nil {
 		return err
@@ -132,9 +128,5 @@ func runOMDecommission(ctx context.Context, node, host string, c cli.Nodes, out 
 			return err
 		}
 	}
-	if err := c.RemoveOM(ctx, node); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(out, "Successfully decommissioned OM %s\n", node)
-	return err
+	return s.Done(c.RemoveOM(ctx, node), "Successfully decommissioned OM %s\n", node)
 }

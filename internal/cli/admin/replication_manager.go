@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -23,11 +22,7 @@ leader starts it again.
 				if dryRun {
 					return printPlan(ctx, c, client.Assumption{}, s.Out)
 				}
-				if err := c.RunReplication(ctx, start); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintln(s.Out, said)
-				return err
+				return s.Done(c.RunReplication(ctx, start), "%s\n", said)
 			}),
 		}
 	}
@@ -38,15 +33,11 @@ leader starts it again.
   ozone admin replicationmanager status`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
 			r, err := c.Replication(ctx)
-			if err != nil {
-				return err
-			}
-			words := "ReplicationManager is Not Running."
+			state := "Not Running"
 			if r.Running {
-				words = "ReplicationManager is Running."
+				state = "Running"
 			}
-			_, err = fmt.Fprintln(s.Out, words)
-			return err
+			return s.Done(err, "ReplicationManager is %s.\n", state)
 		}),
 	}
 	start := run("start", "Start the replication manager", "Starting ReplicationManager...", true)

@@ -70,7 +70,7 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 	b.WriteString(encodingSummary(encoding))
 	fmt.Fprintf(&b, "Disks      %s used, %s free of %s\n", humanize.IBytes(s.UsedBytes), humanize.IBytes(s.FreeBytes),
 		humanize.IBytes(s.CapacityBytes))
-	if s.Full != nil {
+	if !s.Full.IsZero() {
 		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
 	}
 	fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "om", ""), english.Plural(s.Datanodes, "datanode", ""))
@@ -86,7 +86,7 @@ type statusJSON struct {
 	UsedBytes     uint64        `json:"usedBytes"`
 	FreeBytes     uint64        `json:"freeBytes"`
 	CapacityBytes uint64        `json:"capacityBytes"`
-	Full          *time.Time    `json:"full,omitempty"`
+	Full          time.Time     `json:"full,omitzero"`
 	OMs           int           `json:"oms"`
 	Datanodes     int           `json:"datanodes"`
 	Encoding      *encodingJSON `json:"encoding,omitempty"`
@@ -109,12 +109,10 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		UsedBytes:     s.UsedBytes,
 		FreeBytes:     s.FreeBytes,
 		CapacityBytes: s.CapacityBytes,
+		Full:          s.Full,
 		OMs:           s.OMs,
 		Datanodes:     s.Datanodes,
 		Encoding:      encodingJSONOf(s.Encoding),
-	}
-	if !s.Full.IsZero() {
-		out.Full = &s.Full
 	}
 	for _, p := range s.Problems {
 		severity := "WARNING"

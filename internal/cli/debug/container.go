@@ -1,6 +1,7 @@
 package debug
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -100,17 +101,8 @@ func runContainer(path string, s *cli.Session) (err error) {
 }
 
 func typeName(t format.Type) string {
-	switch t {
-	case format.Data:
-		return "data"
-	case format.Whole:
-		return "whole block"
-	case format.Commit:
-		return "commit"
-	case format.Delete:
-		return "delete"
-	case format.Mark:
-		return "mark"
-	}
-	return strconv.Itoa(int(t))
+	return cmp.Or(map[format.Type]string{
+		format.Data: "data", format.Whole: "whole block", format.Commit: "commit", format.Delete: "delete",
+		format.Mark: "mark",
+	}[t], strconv.Itoa(int(t)))
 }

@@ -53,7 +53,7 @@ func (k *keyLoad) needsPrefix(cmd *cobra.Command, args []string) error {
 func newKeyWriterCommand(s *cli.Session) *cobra.Command {
 	var k keyLoad
 	var copies string
-	size := defaultSize()
+	var size int64
 	cmd := &cobra.Command{
 		Use: "ockg", Aliases: []string{"ozone-client-key-generator"},
 		Short: "Write keys through the client: om and datanodes",
@@ -67,14 +67,14 @@ datanodes, without the S3 gateway.
 			if err := k.ensureBucket(ctx, c); err != nil {
 				return err
 			}
-			content := load.NewContent(size.bytes)
+			content := load.NewContent(size)
 			return k.run(ctx, s, "ockg", func(ctx context.Context, n int64) (int64, error) {
 				return putKey(ctx, c, k.key(n), content, copies)
 			})
 		}),
 	}
 	k.addFlags(cmd)
-	cmd.Flags().VarP(&size, "size", "s", "`size` of a key, such as 4096, 10KB or 64MB")
+	cmd.Flags().VarP(sizeValue(&size), "size", "s", "`size` of a key, such as 4096, 10KB or 64MB")
 	copiesFlag(cmd.Flags(), &copies)
 	return cmd
 }

@@ -39,24 +39,11 @@ func (o *loadOptions) complete(*cobra.Command, []string) error {
 // keyName returns the name of the n-th key of the run.
 func (o *loadOptions) keyName(n int64) string { return fmt.Sprintf("%s/%d", o.prefix, n) }
 
-// size is a flag for a number of bytes with Ozone's units.
-type size struct {
-	bytes int64
-	text  string
+// sizeValue returns the value of a flag for the size of a key, with Ozone's units.
+func sizeValue(bytes *int64) pflag.Value {
+	*bytes = 10 << 10
+	return cli.Parsed(bytes, "size", "10KB", conf.ParseSize)
 }
-
-// defaultSize is the size of a key.
-func defaultSize() size { return size{10 << 10, "10KB"} }
-
-func (v *size) Set(text string) (err error) {
-	v.text = text
-	v.bytes, err = conf.ParseSize(text)
-	return err
-}
-
-func (v *size) String() string { return v.text }
-
-func (v *size) Type() string { return "size" }
 
 // copiesFlag defines the flag --replication (-r), which sets copies to ONE or THREE. "" is the
 // default of the cluster.

@@ -17,7 +17,7 @@ import (
 // tree has the flags of randomkeys. It numbers the volumes, buckets and keys that they describe.
 type tree struct {
 	volumes, buckets, keys int64 // total; per volume; per bucket
-	size                   size
+	size                   int64
 	copies                 string
 	prefix                 string // in all names
 	threads                int
@@ -25,7 +25,7 @@ type tree struct {
 }
 
 func newRandomKeysCommand(s *cli.Session) *cobra.Command {
-	t := tree{size: defaultSize()}
+	var t tree
 	cmd := &cobra.Command{
 		Use: "randomkeys", Aliases: []string{"rk"},
 		Short: "Create volumes, buckets and keys, and verify them",
@@ -45,7 +45,7 @@ cluster; here the defaults are small.`,
 	cli.PositiveFlag(f, &t.volumes, "num-of-volumes", "", 5, "number of volumes, `N`")
 	cli.PositiveFlag(f, &t.buckets, "num-of-buckets", "", 5, "number of buckets in each volume, `N`")
 	cli.PositiveFlag(f, &t.keys, "num-of-keys", "", 20, "number of keys in each bucket, `N`")
-	f.Var(&t.size, "key-size", "`size` of a key, such as 4096, 10KB or 64MB")
+	f.Var(sizeValue(&t.size), "key-size", "`size` of a key, such as 4096, 10KB or 64MB")
 	f.BoolVar(&t.validate, "validate-writes", false, "read every key back and compare")
 	cli.PositiveFlag(f, &t.threads, "num-of-threads", "t", 10, "number of concurrent operations, `N`")
 	f.StringVarP(&t.prefix, "prefix", "p", "", "`text` in all names (default: random)")
@@ -75,7 +75,7 @@ func (t *tree) run(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 
 // create creates the volumes, the buckets and the keys, and may validate them. A phase that fails is the last one.
 func (t *tree) create(ctx context.Context, s *cli.Session, c cli.Cluster) *treeReport {
-	r, content, start := &treeReport{}, load.NewContent(t.size.bytes), time.Now()
+	r, content, start := &treeReport{}, load.NewContent(t.size), time.Now()
 	phase := func(report *load.Report, name string, count int64, task load.Task) {
 		if r.err == nil {
 			*report = measure(ctx, s, load.Options{Tests: count, Threads: t.threads}, name, task)

@@ -64,7 +64,7 @@ type randomKeysJSON struct {
 func (r *treeReport) json(t *tree) randomKeysJSON {
 	return randomKeysJSON{
 		Status: r.status(), NumOfThreads: t.threads, NumOfVolumes: r.volumes.Successes(),
-		NumOfBuckets: r.buckets.Successes(), NumOfKeys: r.keys.Successes(), KeySize: t.size.bytes,
+		NumOfBuckets: r.buckets.Successes(), NumOfKeys: r.keys.Successes(), KeySize: t.size,
 		ExecTime: clock(r.elapsed), DataWritten: r.keys.Bytes,
 		MeanKeyWriteMicros: r.keys.Latency.Mean().Microseconds(),
 		P99KeyWriteMicros:  r.keys.Latency.Quantile(0.99).Microseconds(),

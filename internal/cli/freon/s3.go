@@ -87,13 +87,13 @@ func newS3BucketLoadCommand(s *cli.Session) *cobra.Command {
 type s3KeyLoad struct {
 	s3Load
 	bucket    string
-	size      size
+	size      int64
 	multipart bool
 	parts     int
 }
 
 func newS3KeyLoadCommand(s *cli.Session) *cobra.Command {
-	o := s3KeyLoad{size: defaultSize()}
+	var o s3KeyLoad
 	cmd := &cobra.Command{
 		Use: "s3kg", Aliases: []string{"s3-key-generator"},
 		Short: "Put keys through the S3 gateway",
@@ -107,7 +107,7 @@ func newS3KeyLoadCommand(s *cli.Session) *cobra.Command {
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringVarP(&o.bucket, "bucket", "b", "bucket1", "`bucket`, created if it does not exist")
-	f.VarP(&o.size, "size", "s", "`size` of a key, or of a part of a multipart upload")
+	f.VarP(sizeValue(&o.size), "size", "s", "`size` of a key, or of a part of a multipart upload")
 	f.BoolVar(&o.multipart, "multi-part-upload", false, "write every key as a multipart upload")
 	f.IntVar(&o.parts, "parts", 10, "number of parts of a multipart upload, `N`")
 	return cmd
@@ -117,7 +117,7 @@ func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
 	switch {
 	case o.multipart && (o.parts < 1 || o.parts > 10000):
 		return cli.Usagef("--parts must be in 1..10000, not %d", o.parts)
-	case o.multipart && o.parts > 1 && o.size.bytes < minPartSize:
+	case o.multipart && o.parts > 1 && o.size < minPartSize:
 		return cli.Usagef("--size must be 5MB or more with --multi-part-upload: S3 has no smaller parts")
 	}
 	c, err := o.connect(s)
@@ -130,7 +130,7 @@ func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
 	if err != nil && code != "BucketAlreadyOwnedByYou" && code != "BucketAlreadyExists" {
 		return coded(err)
 	}
-	content := load.NewContent(o.size.bytes)
+	content := load.NewContent(o.size)
 	return o.run(ctx, s, "s3kg", func(ctx context.Context, n int64) (int64, error) {
 		if o.multipart {
 			return content.Size * int64(o.parts), coded(o.upload(ctx, c, o.keyName(n), content))
@@ -169,8 +169,8 @@ func coded(err error) error {
 	if err == nil {
 		return nil
 	}
-	var response minio.ErrorResponse
-	if !errors.As(err, &response) || response.Code == "" {
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	if response.Code == "" {
 		return ozerr.Wrap(ozerr.Unavailable, err, "S3 request")
 	}
 	code := ozerr.InvalidRequest

@@ -79,10 +79,7 @@ func diskUsage(ctx context.Context, f *files, given flags, args []string) error 
 			size, stored = size+e.size, stored+e.size*int64(e.replicas)
 			return nil
 		})
-		if err != nil {
-			return err
-		}
-		return f.session.Printf("%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.place)
+		return f.session.Done(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.place)
 	}
 	return f.each(ctx, args, func(found file) error {
 		if !found.folder || given.has("s") {
@@ -106,10 +103,7 @@ func count(ctx context.Context, f *files, given flags, args []string) error {
 			}
 			return nil
 		})
-		if err != nil {
-			return err
-		}
-		return f.session.Printf("%12d %12d %18s %s\n", folders, plain, given.bytesOf(size), found.place)
+		return f.session.Done(err, "%12d %12d %18s %s\n", folders, plain, given.bytesOf(size), found.place)
 	})
 }
 

@@ -31,10 +31,7 @@ func createSnapshot(ctx context.Context, f *files, p place, names []string) erro
 		return err
 	}
 	made, err := f.store.CreateSnapshot(ctx, p.BucketRef(), name, client.Moment{})
-	if err != nil {
-		return err
-	}
-	return f.session.Printf("Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
+	return f.session.Done(err, "Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
 }
 
 func renameSnapshot(ctx context.Context, f *files, p place, names []string) error {

@@ -101,10 +101,7 @@ and its objects remain.
 					return err
 				}
 			}
-			if err := c.RevokeSecret(ctx, name); err != nil {
-				return err
-			}
-			return s.Printf("S3 secret revoked.\n")
+			return s.Done(c.RevokeSecret(ctx, name), "S3 secret revoked.\n")
 		}),
 	}
 	userFlag(cmd, &user)

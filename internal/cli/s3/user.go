@@ -96,10 +96,8 @@ func newUserSetCommand(s *cli.Session) *cobra.Command {
 
 func changeUser(ctx context.Context, s *cli.Session, change client.UserChange, verb string) error {
 	return s.WithCluster(ctx, "", func(ctx context.Context, c cli.Cluster) error {
-		if _, err := c.SetUser(ctx, change); err != nil {
-			return err
-		}
-		return s.Printf("User %s is %s\n", change.Name, verb)
+		_, err := c.SetUser(ctx, change)
+		return s.Done(err, "User %s is %s\n", change.Name, verb)
 	})
 }
 
@@ -119,10 +117,7 @@ owns them again.
 				}
 			}
 			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
-				if err := c.DeleteUser(ctx, args[0]); err != nil {
-					return err
-				}
-				return s.Printf("User %s is deleted\n", args[0])
+				return s.Done(c.DeleteUser(ctx, args[0]), "User %s is deleted\n", args[0])
 			})
 		},
 	}

@@ -36,10 +36,7 @@ versions and its unfinished uploads.
 					return err
 				}
 			}
-			if err := c.DeleteBucket(ctx, a.BucketRef(), ""); err != nil {
-				return err
-			}
-			return s.Printf("Bucket %s is deleted\n", a.Bucket)
+			return s.Done(c.DeleteBucket(ctx, a.BucketRef(), ""), "Bucket %s is deleted\n", a.Bucket)
 		}),
 	}
 	f := cmd.Flags()

@@ -40,18 +40,18 @@ func bucketJSONOf(b client.Bucket) bucketJSON {
 
 // historyJSON is the history of a bucket, which Ozone does not have.
 type historyJSON struct {
-	UndoWindow      string    `json:"undoWindow"`
-	OldestTime      *cli.Time `json:"oldestTime,omitempty"`
-	PastVersions    uint64    `json:"pastVersions"`
-	PastBytes       uint64    `json:"pastBytes"`
-	Snapshots       int       `json:"snapshots"`
-	HourlySnapshots uint32    `json:"hourlySnapshots,omitempty"`
-	DailySnapshots  uint32    `json:"dailySnapshots,omitempty"`
-	ForkedFrom      string    `json:"forkedFrom,omitempty"`
-	Copying         bool      `json:"copying,omitempty"`
-	DeletionTime    *cli.Time `json:"deletionTime,omitempty"`
-	DeletedBy       string    `json:"deletedBy,omitempty"`
-	ID              uint64    `json:"id,omitempty"` // of a deleted bucket
+	UndoWindow      string   `json:"undoWindow"`
+	OldestTime      cli.Time `json:"oldestTime,omitzero"`
+	PastVersions    uint64   `json:"pastVersions"`
+	PastBytes       uint64   `json:"pastBytes"`
+	Snapshots       int      `json:"snapshots"`
+	HourlySnapshots uint32   `json:"hourlySnapshots,omitempty"`
+	DailySnapshots  uint32   `json:"dailySnapshots,omitempty"`
+	ForkedFrom      string   `json:"forkedFrom,omitempty"`
+	Copying         bool     `json:"copying,omitempty"`
+	DeletionTime    cli.Time `json:"deletionTime,omitzero"`
+	DeletedBy       string   `json:"deletedBy,omitempty"`
+	ID              uint64   `json:"id,omitempty"` // of a deleted bucket
 }
 
 func historyJSONOf(b client.Bucket) *historyJSON {
@@ -61,6 +61,7 @@ func historyJSONOf(b client.Bucket) *historyJSON {
 	}
 	out := &historyJSON{
 		UndoWindow:      windowText(h.Window),
+		OldestTime:      cli.Time(h.Oldest),
 		PastVersions:    h.Objects,
 		PastBytes:       h.Bytes,
 		Snapshots:       h.Snapshots,
@@ -69,11 +70,8 @@ func historyJSONOf(b client.Bucket) *historyJSON {
 		ForkedFrom:      h.ForkedFrom,
 		Copying:         b.Copying,
 	}
-	if !h.Oldest.IsZero() {
-		out.OldestTime = new(cli.Time(h.Oldest))
-	}
 	if !h.Deleted.IsZero() {
-		out.DeletionTime, out.DeletedBy, out.ID = new(cli.Time(h.Deleted)), h.DeletedBy, b.ID
+		out.DeletionTime, out.DeletedBy, out.ID = cli.Time(h.Deleted), h.DeletedBy, b.ID
 	}
 	return out
 }

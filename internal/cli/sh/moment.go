@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/cli"
 )
 
 // momentHelp says how moments are written.
@@ -24,7 +25,7 @@ func parseMoment(text string, now time.Time) (client.Moment, error) {
 	}
 	t, ok := parseTime(strings.TrimSpace(text), now)
 	switch {
-	case !ok:
+	case !ok || t.IsZero():
 		return client.Moment{}, errors.New(`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
 	case t.After(now):
 		return client.Moment{}, errors.New("this is in the future: it is " + localTime(now))
@@ -98,18 +99,6 @@ func describeMoment(m client.Moment) string {
 
 // momentFlag defines --at.
 func momentFlag(f *pflag.FlagSet, m *client.Moment, usage string) {
-	f.Var((*momentValue)(m), "at", usage)
-}
-
-// momentValue implements pflag.Value.
-type momentValue client.Moment
-
-func (v *momentValue) String() string { return client.Moment(*v).String() }
-
-func (v *momentValue) Type() string { return "moment" }
-
-func (v *momentValue) Set(text string) error {
-	m, err := parseMoment(text, time.Now())
-	*v = momentValue(m)
-	return err
+	parse := func(text string) (client.Moment, error) { return parseMoment(text, time.Now()) }
+	f.Var(cli.Parsed(m, "moment", "", parse), "at", usage)
 }

@@ -121,10 +121,7 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
 					return err
 				}
 			}
-			if err := c.DeleteVolume(ctx, a.Volume); err != nil {
-				return err
-			}
-			return s.Printf("Volume %s is deleted\n", a.Volume)
+			return s.Done(c.DeleteVolume(ctx, a.Volume), "Volume %s is deleted\n", a.Volume)
 		}),
 	}
 	f := cmd.Flags()

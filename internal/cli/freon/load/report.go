@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -24,18 +25,14 @@ func (r *Report) Successes() int64 { return int64(r.Latency.count) }
 
 func (r *Report) fail(err error) {
 	r.Failures++
-	if r.Err == nil {
-		r.Err = err
-	}
+	r.Err = cmp.Or(r.Err, err)
 }
 
 func (r *Report) merge(other *Report) {
 	r.Latency.Merge(&other.Latency)
 	r.Failures += other.Failures
 	r.Bytes += other.Bytes
-	if r.Err == nil {
-		r.Err = other.Err
-	}
+	r.Err = cmp.Or(r.Err, other.Err)
 }
 
 // Print writes the report in Ozone's format. Programs read its last three lines.
