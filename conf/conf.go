@@ -120,10 +120,8 @@ func (c *Config) String(key string) string { return c.get(key, KindString, KindA
 
 // Dial returns an address to connect to. If the configured one means all interfaces, such as 0.0.0.0,
 // it is replaced by 127.0.0.1.
-func (c *Config) Dial(key string) string { return dialled(c.get(key, KindAddress).(string)) }
-
-// dialled returns addr, with 127.0.0.1 in place of all interfaces.
-func dialled(addr string) string {
+func (c *Config) Dial(key string) string {
+	addr := c.get(key, KindAddress).(string)
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return addr // empty: no listener

@@ -121,7 +121,7 @@ func parseBool(text string) (bool, error) {
 // ParseList splits a comma-separated list and drops blanks and empty entries.
 func ParseList(text string) []string {
 	var list []string
-	for _, s := range strings.Split(text, ",") {
+	for s := range strings.SplitSeq(text, ",") {
 		if s = strings.TrimSpace(s); s != "" {
 			list = append(list, s)
 		}

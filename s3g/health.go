@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
@@ -35,14 +36,9 @@ func (h *health) check(ctx context.Context, store storage.Buckets) {
 
 // awaitStart checks the store until it responds for the first time, or ctx is done.
 func (h *health) awaitStart(ctx context.Context, store storage.Buckets) {
-	retry := time.NewTicker(50 * time.Millisecond)
-	defer retry.Stop()
-	for h.check(ctx, store); h.state().starting; h.check(ctx, store) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-retry.C:
-		}
+	h.check(ctx, store)
+	for h.state().starting && ticks.Sleep(ctx, 50*time.Millisecond) {
+		h.check(ctx, store)
 	}
 }
 

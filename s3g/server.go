@@ -159,12 +159,8 @@ const (
 // whether the TLS certificate expires. It records the load for the console, and reports problems to
 // om. It logs how many log lines were omitted and, every hour, that the gateway is in open mode.
 func (s *Server) watch(ctx context.Context) {
-	probe, report, warn, step := time.NewTicker(probeEvery), time.NewTicker(reportEvery), time.NewTicker(warnEvery),
-		time.NewTicker(loadchart.Step)
-	defer step.Stop()
-	defer probe.Stop()
-	defer report.Stop()
-	defer warn.Stop()
+	probe, report, warn, step := time.Tick(probeEvery), time.Tick(reportEvery), time.Tick(warnEvery),
+		time.Tick(loadchart.Step)
 	s.gateway.health.awaitStart(ctx, s.store)
 	s.reportProblems(ctx)
 	for {
@@ -172,18 +168,18 @@ func (s *Server) watch(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-probe.C:
+		case now := <-probe:
 			s.gateway.health.check(ctx, s.store)
 			s.gateway.failed.Report(now, s.log)
 			s.gateway.refused.Report(now, s.log)
 			if !reflect.DeepEqual(s.problems(now), s.found) { // for example after a certificate was replaced
 				s.reportProblems(ctx)
 			}
-		case <-step.C:
+		case <-step:
 			s.gateway.consoleAPI.Load.Add()
-		case <-report.C:
+		case <-report:
 			s.reportProblems(ctx)
-		case <-warn.C:
+		case <-warn:
 			s.warnOpen()
 		}
 	}

@@ -77,8 +77,7 @@ func wait(ctx context.Context, svc Service, secure bool, log zerolog.Logger) err
 	if f, ok := svc.(Failer); ok {
 		failed = f.Failed()
 	}
-	hourly := time.NewTicker(time.Hour)
-	defer hourly.Stop()
+	hourly := time.Tick(time.Hour)
 	for {
 		if !secure {
 			log.Warn().Str("mode", "open").Msg("OPEN MODE: authentication is off; " +
@@ -89,7 +88,7 @@ func wait(ctx context.Context, svc Service, secure bool, log zerolog.Logger) err
 			return nil
 		case err := <-failed:
 			return err
-		case <-hourly.C:
+		case <-hourly:
 		}
 	}
 }

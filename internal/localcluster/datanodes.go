@@ -98,8 +98,6 @@ func (c *Cluster) countDatanodes(dir string, want int) (int, error) {
 func (c *Cluster) waitDatanodes(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	tick := time.NewTicker(2 * time.Millisecond) // om has no notification for this
-	defer tick.Stop()
 	for {
 		list, err := c.client.ListNodes(ctx)
 		healthy := 0
@@ -116,7 +114,7 @@ func (c *Cluster) waitDatanodes(ctx context.Context, n int) error {
 			return errors.Join(fmt.Errorf("%d of %d datanodes are healthy", healthy, n), err)
 		case err := <-c.failed:
 			return err
-		case <-tick.C:
+		case <-time.After(2 * time.Millisecond): // om has no notification for this
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // Finder returns where the log of a bucket goes, nil if it has none.
@@ -118,15 +120,7 @@ func (l *Log) notify() {
 
 // Run delivers lines until ctx ends.
 func (l *Log) Run(ctx context.Context) {
-	ticker := time.NewTicker(min(tick, l.interval))
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-l.wake:
-		case <-ticker.C:
-		}
+	for ticks.Wait(ctx, min(tick, l.interval), l.wake) {
 		l.deliver(ctx, false)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/cors"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
@@ -75,7 +76,7 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 	q := cors.Request{
 		Origin:  r.Header.Get("Origin"),
 		Method:  r.Header.Get("Access-Control-Request-Method"),
-		Headers: headerNames(r.Header["Access-Control-Request-Headers"]),
+		Headers: conf.ParseList(strings.Join(r.Header["Access-Control-Request-Headers"], ",")),
 	}
 	switch {
 	case q.Origin == "":
@@ -103,19 +104,6 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 			"Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.")
 	}
 	return request.WriteEmpty(w)
-}
-
-// headerNames splits the lists of Access-Control-Request-Headers.
-func headerNames(values []string) []string {
-	var names []string
-	for _, v := range values {
-		for name := range strings.SplitSeq(v, ",") {
-			if name = strings.TrimSpace(name); name != "" {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
 }
 
 func resourceType(r *request.Request) string {

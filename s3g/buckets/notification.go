@@ -97,9 +97,7 @@ func checkNotification(c *notification.Config, i int, filter []s3xml.FilterRule)
 			return s3err.Argument("Event", e, "The event '"+e+"' is not supported for notifications")
 		}
 	}
-	if r.Id == "" {
-		r.Id = rand.Text()
-	}
+	r.Id = cmp.Or(r.Id, rand.Text())
 	if utf8.RuneCountInString(r.Id) > maxRuleID {
 		return s3err.InvalidArgument.With("ID length should not exceed allowed limit of 255")
 	}

@@ -154,7 +154,7 @@ func listAccessKeys(c *call, u *Identity) (fields, error) {
 func (c *call) changeKey(f func(u *Identity, n int) error) error {
 	id := c.Form.Get("AccessKeyId")
 	return c.change(User, func(_ *Tx, u *Identity) error {
-		n := slices.IndexFunc(u.AccessKeys, func(k client.AccessKey) bool { return k.ID == id })
+		n := u.AccessKeyIndex(id)
 		if n < 0 {
 			return noSuchEntity("Access Key", id)
 		}

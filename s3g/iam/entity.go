@@ -150,12 +150,15 @@ func (i *Identity) edit() *Identity {
 	return &c
 }
 
+// AccessKeyIndex returns the index of the access key with that id in AccessKeys, -1 if the user has none.
+func (i *Identity) AccessKeyIndex(id string) int {
+	return slices.IndexFunc(i.AccessKeys, func(k client.AccessKey) bool { return k.ID == id })
+}
+
 // key returns the access key with that id, nil if the user has none.
 func (i *Identity) key(id string) *client.AccessKey {
-	for n := range i.AccessKeys {
-		if i.AccessKeys[n].ID == id {
-			return &i.AccessKeys[n]
-		}
+	if n := i.AccessKeyIndex(id); n >= 0 {
+		return &i.AccessKeys[n]
 	}
 	return nil
 }

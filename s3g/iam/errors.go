@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -86,10 +87,7 @@ func errorOf(err error) *Error {
 	case errors.As(err, &m):
 		return &Error{http.StatusBadRequest, "MalformedPolicyDocument", m.Message}
 	case errors.As(err, &s3):
-		code, ok := codes[s3.Code]
-		if !ok {
-			code = s3.Code
-		}
+		code := cmp.Or(codes[s3.Code], s3.Code)
 		status := s3.Status
 		if code == "InvalidClientTokenId" || code == "ExpiredToken" {
 			status = http.StatusForbidden

@@ -95,7 +95,7 @@ func (s *Source) tags(ctx context.Context, bucket, key string) (map[string]strin
 
 // Read returns n bytes from offset off of exactly the version that Stat returned.
 func (s *Source) Read(ctx context.Context, o client.Object, off, n int64) client.Reader {
-	return &reader{n: n, open: func() (*http.Response, error) {
+	return &reader{body: http.NoBody, opened: n <= 0, open: func() (io.ReadCloser, error) {
 		h := http.Header{"If-Match": {`"` + o.ETag + `"`}}
 		want := http.StatusOK
 		if n < o.Size {
@@ -103,28 +103,29 @@ func (s *Source) Read(ctx context.Context, o client.Object, off, n int64) client
 		}
 		resp, err := s.do(ctx, http.MethodGet, o.Bucket.Name, o.Key, url.Values{}, h)
 		if err != nil {
-			return nil, err
+			return http.NoBody, err
 		}
 		if resp.StatusCode != want || resp.ContentLength != n {
 			_ = resp.Body.Close()
-			return nil, failed(resp)
+			return http.NoBody, failed(resp)
 		}
-		return resp, nil
+		return resp.Body, nil
 	}}
 }
 
 // reader reads the body of a response, which it requests when it is needed.
 type reader struct {
-	n    int64
-	open func() (*http.Response, error)
-	resp *http.Response
-	err  error
+	open   func() (io.ReadCloser, error)
+	opened bool
+	body   io.ReadCloser
+	err    error
 }
 
 // Ready implements client.Reader.
 func (r *reader) Ready() error {
-	if r.resp == nil && r.err == nil && r.n > 0 {
-		r.resp, r.err = r.open()
+	if !r.opened {
+		r.opened = true
+		r.body, r.err = r.open()
 	}
 	return r.err
 }
@@ -134,24 +135,16 @@ func (r *reader) Read(p []byte) (int, error) {
 	if err := r.Ready(); err != nil {
 		return 0, err
 	}
-	if r.resp == nil {
-		return 0, io.EOF
-	}
-	return r.resp.Body.Read(p)
+	return r.body.Read(p)
 }
 
 // WriteTo implements io.WriterTo.
 func (r *reader) WriteTo(w io.Writer) (int64, error) {
-	if err := r.Ready(); err != nil || r.resp == nil {
+	if err := r.Ready(); err != nil {
 		return 0, err
 	}
-	return io.Copy(w, r.resp.Body)
+	return io.Copy(w, r.body)
 }
 
 // Close implements io.Closer.
-func (r *reader) Close() error {
-	if r.resp == nil {
-		return nil
-	}
-	return r.resp.Body.Close()
-}
+func (r *reader) Close() error { return r.body.Close() }

@@ -93,9 +93,9 @@ func failed(resp *http.Response) error {
 type listing struct {
 	IsTruncated bool
 	Contents    []struct {
-		Key, ETag, StorageClass string
-		LastModified            time.Time
-		Size                    int64
+		Key, ETag    string
+		LastModified time.Time
+		Size         int64
 	}
 	CommonPrefixes []struct{ Prefix string }
 }

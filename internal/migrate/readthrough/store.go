@@ -193,7 +193,7 @@ func merge(here, there client.Listing, limit int) client.Listing {
 	page := client.Listing{Truncated: here.Truncated || there.Truncated}
 	for _, l := range [...]client.Listing{here, there} {
 		if l.Truncated {
-			names = names[:countUpTo(names, l.Next)]
+			names = slices.DeleteFunc(names, func(name string) bool { return name > l.Next })
 		}
 	}
 	if len(names) > limit {
@@ -216,15 +216,6 @@ func merge(here, there client.Listing, limit int) client.Listing {
 	page.CommonPrefixes = slices.Compact(page.CommonPrefixes)
 	page.CommonPrefixes = slices.DeleteFunc(page.CommonPrefixes, func(p string) bool { return p > last })
 	return page
-}
-
-// countUpTo returns how many of the sorted names are not after last.
-func countUpTo(names []string, last string) int {
-	n, found := slices.BinarySearch(names, last)
-	if found {
-		n++
-	}
-	return n
 }
 
 // deletedLookups is how many objects dropDeleted looks up at a time.

@@ -45,10 +45,7 @@ func temporary(err error) bool {
 
 // hopeless reports whether all further requests would fail in the same way.
 func hopeless(err error) bool {
-	e, ok := errors.AsType[minio.ErrorResponse](err)
-	if !ok {
-		return false
-	}
+	e, _ := errors.AsType[minio.ErrorResponse](err)
 	switch e.Code {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "RequestTimeTooSkewed":
 		return true

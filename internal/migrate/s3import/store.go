@@ -162,10 +162,8 @@ func (s *store) send(ctx context.Context, r request) (http.Header, error) {
 
 // status returns the HTTP status of an S3 error, 0 for other errors.
 func status(err error) int {
-	if e, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return e.StatusCode
-	}
-	return 0
+	e, _ := errors.AsType[minio.ErrorResponse](err)
+	return e.StatusCode
 }
 
 // describe returns the text of an error, with S3's code if it has one.
@@ -200,10 +198,9 @@ func (s *store) objects(ctx context.Context, bucket, prefix string, versions boo
 	return func(yield func(object, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		noOwner := false
 		var o object
 		for info := range s.core.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{
-			Prefix: prefix, Recursive: true, WithVersions: versions, FetchOwner: &noOwner,
+			Prefix: prefix, Recursive: true, WithVersions: versions, FetchOwner: new(false),
 		}) {
 			if info.Err != nil {
 				yield(object{}, info.Err)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/migrate/s3import"
@@ -13,15 +14,12 @@ import (
 // endpoint returns this store with the credentials of the caller. So S3 checks the documents, and whether the
 // caller may change each setting.
 func (c *call) endpoint() s3import.Endpoint {
-	e := s3import.Endpoint{
-		URL: "http://" + c.received.Host, AccessKey: c.AccessKey, SecretKey: c.Secret,
+	return s3import.Endpoint{
+		URL: "http://" + c.received.Host, AccessKey: c.AccessKey,
+		SecretKey:    cmp.Or(c.Secret, "any"), // open mode knows no secrets
 		SessionToken: access.SecurityToken(c.received),
 		Region:       "us-east-1", Transport: inside{c.S3, c.received.Received},
 	}
-	if e.SecretKey == "" {
-		e.SecretKey = "any" // in open mode
-	}
-	return e
 }
 
 // importBuckets creates buckets with the settings in a zip file of MinIO. Settings that exist here and are

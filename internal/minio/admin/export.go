@@ -117,16 +117,13 @@ func (e *exporter) addKey(u *iam.Identity, id string) error {
 	k := api.Key{
 		Parent: u.Name, AccessKey: id, SecretKey: secret,
 		Claims: map[string]any{"accessKey": id, "parent": u.Name, "sa-policy": "inherited-policy"},
-		Status: api.On, Name: details.Name, Description: details.Description,
+		Status: api.On, Name: details.Name, Description: details.Description, Expiration: details.Expires,
 	}
 	if details.Policy != "" {
 		if k.SessionPolicy, err = policy.Export(details.Policy); err != nil {
 			return nil //nolint:nilerr // MinIO cannot limit the key like this
 		}
 		k.Claims["sa-policy"] = "embedded-policy"
-	}
-	if !details.Expires.IsZero() {
-		k.Expiration = &details.Expires
 	}
 	e.IAM.Keys[id] = k
 	return nil

@@ -142,7 +142,7 @@ func limitOf(k *api.Key) (string, error) {
 
 // updateKey replaces an access key that is different here, or fails.
 func (i *importer) updateKey(owner *iam.Identity, wanted *client.AccessKey, details iam.AccessKeyDetails) error {
-	n := slices.IndexFunc(owner.AccessKeys, func(k client.AccessKey) bool { return k.ID == wanted.ID })
+	n := owner.AccessKeyIndex(wanted.ID)
 	here := owner.AccessKeyDetails[wanted.ID]
 	same := owner.AccessKeys[n].Inactive == wanted.Inactive && here.Name == details.Name &&
 		here.Description == details.Description &&
@@ -161,11 +161,9 @@ func (i *importer) updateKey(owner *iam.Identity, wanted *client.AccessKey, deta
 		return &iam.Error{Message: differs}
 	}
 	return i.iam.Directory().Change(i.ctx, iam.User, owner.Name, func(_ *iam.Tx, u *iam.Identity) error {
-		for n := range u.AccessKeys {
-			if k := &u.AccessKeys[n]; k.ID == wanted.ID {
-				k.Secret, k.Inactive = wanted.Secret, wanted.Inactive
-				u.AccessKeyDetails[k.ID] = details
-			}
+		if n := u.AccessKeyIndex(wanted.ID); n >= 0 {
+			u.AccessKeys[n].Secret, u.AccessKeys[n].Inactive = wanted.Secret, wanted.Inactive
+			u.AccessKeyDetails[wanted.ID] = details
 		}
 		return nil
 	})

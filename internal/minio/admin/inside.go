@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"net/http"
 	"strings"
@@ -18,9 +19,7 @@ type inside struct {
 func (i inside) RoundTrip(out *http.Request) (*http.Response, error) {
 	r := out.Clone(out.Context())
 	r.RequestURI, r.RemoteAddr, r.TLS = r.URL.RequestURI(), i.of.RemoteAddr, i.of.TLS
-	if r.Host == "" {
-		r.Host = r.URL.Host
-	}
+	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}
@@ -49,8 +48,6 @@ func (w *response) Header() http.Header { return w.header }
 func (w *response) WriteHeader(status int) { w.status = status }
 
 func (w *response) Write(p []byte) (int, error) {
-	if w.status == 0 {
-		w.status = http.StatusOK
-	}
+	w.status = cmp.Or(w.status, http.StatusOK)
 	return w.body.Write(p)
 }

@@ -38,8 +38,8 @@ func keyPolicy(document json.RawMessage) (string, error) {
 }
 
 // expiry returns the time at which a key expires. Clients send 1970 if the key never expires.
-func expiry(t *time.Time) time.Time {
-	if t == nil || t.Unix() <= 0 {
+func expiry(t time.Time) time.Time {
+	if t.Unix() <= 0 {
 		return time.Time{}
 	}
 	return t.UTC()
@@ -60,7 +60,7 @@ func addKey(c *call) (task, error) {
 		TargetUser           string
 		AccessKey, SecretKey string
 		Name, Description    string
-		Expiration           *time.Time
+		Expiration           time.Time
 		Comment              string // older clients
 	}
 	if err := c.read(true, &in); err != nil {
@@ -126,10 +126,8 @@ func (c *call) changeKey(change func(u *iam.Identity, n int) error) (task, error
 			return nil, noSuchKey(id)
 		}
 		return nil, c.iam.Directory().Change(c.ctx, iam.User, owner.Name, func(_ *iam.Tx, u *iam.Identity) error {
-			for n := range u.AccessKeys {
-				if u.AccessKeys[n].ID == id {
-					return change(u, n)
-				}
+			if n := u.AccessKeyIndex(id); n >= 0 {
+				return change(u, n)
 			}
 			return noSuchKey(id)
 		})
@@ -172,7 +170,7 @@ func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 	}
 	details.Name, details.Description = cmp.Or(in.NewName, details.Name), cmp.Or(in.NewDescription, details.Description)
 	if in.NewExpiration != nil {
-		details.Expires = expiry(in.NewExpiration)
+		details.Expires = expiry(*in.NewExpiration)
 	}
 	if in.NewPolicy != nil {
 		policy, err := keyPolicy(in.NewPolicy)
@@ -187,27 +185,24 @@ func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 
 // key is an access key in responses.
 type key struct {
-	ParentUser    string     `json:"parentUser"`
-	AccountStatus string     `json:"accountStatus"`
-	ImpliedPolicy bool       `json:"impliedPolicy"` // the key has all rights of the user
-	AccessKey     string     `json:"accessKey,omitempty"`
-	Policy        string     `json:"policy,omitempty"` // of the key, or those of the user
-	Name          string     `json:"name,omitempty"`
-	Description   string     `json:"description,omitempty"`
-	Expiration    *time.Time `json:"expiration,omitempty"`
+	ParentUser    string    `json:"parentUser"`
+	AccountStatus string    `json:"accountStatus"`
+	ImpliedPolicy bool      `json:"impliedPolicy"` // the key has all rights of the user
+	AccessKey     string    `json:"accessKey,omitempty"`
+	Policy        string    `json:"policy,omitempty"` // of the key, or those of the user
+	Name          string    `json:"name,omitempty"`
+	Description   string    `json:"description,omitempty"`
+	Expiration    time.Time `json:"expiration,omitzero"`
 }
 
 func shownKey(u *iam.Identity, k client.AccessKey) key {
 	details := u.AccessKeyDetails[k.ID]
 	shown := key{
 		ParentUser: u.Name, AccountStatus: api.On, ImpliedPolicy: details.Policy == "", AccessKey: k.ID,
-		Policy: details.Policy, Name: details.Name, Description: details.Description,
+		Policy: details.Policy, Name: details.Name, Description: details.Description, Expiration: details.Expires,
 	}
 	if k.Inactive || u.Disabled {
 		shown.AccountStatus = api.Off
-	}
-	if !details.Expires.IsZero() {
-		shown.Expiration = &details.Expires
 	}
 	return shown
 }
@@ -222,14 +217,9 @@ func keyInfo(c *call) (task, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, k := range owner.AccessKeys {
-			if k.ID == id {
-				shown := shownKey(owner, k)
-				shown.Policy = cmp.Or(shown.Policy, policyOf(s, owner))
-				return shown, nil
-			}
-		}
-		return nil, noSuchKey(id)
+		shown := shownKey(owner, owner.AccessKeys[owner.AccessKeyIndex(id)])
+		shown.Policy = cmp.Or(shown.Policy, policyOf(s, owner))
+		return shown, nil
 	}, err
 }
 
@@ -270,7 +260,7 @@ func listKeys(c *call) (task, error) {
 		}
 		keys, never := keysOf(u), time.Unix(0, 0).UTC()
 		for i := range keys { // "mc" crashes without an expiry
-			keys[i].Expiration = cmp.Or(keys[i].Expiration, &never)
+			keys[i].Expiration = cmp.Or(keys[i].Expiration, never)
 		}
 		return map[string]any{"accounts": keys}, nil
 	}), nil

@@ -133,8 +133,7 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 	defer leave()
 	w.Header()["Content-Type"] = []string{"text/event-stream"}
 	w.WriteHeader(http.StatusOK)
-	check := time.NewTicker(checkFollower)
-	defer check.Stop()
+	check := time.Tick(checkFollower)
 	for out := http.NewResponseController(w); ; {
 		if err := out.Flush(); err != nil {
 			return err
@@ -142,7 +141,7 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 		line, more := []byte("\n"), true
 		select {
 		case line, more = <-lines:
-		case <-check.C:
+		case <-check:
 			if err := c.stillAllowed(op); err != nil {
 				return err
 			}

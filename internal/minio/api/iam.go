@@ -60,7 +60,7 @@ type Key struct {
 	Status        string          `json:"status"`
 	Name          string          `json:"name"`
 	Description   string          `json:"description"`
-	Expiration    *time.Time      `json:"expiration,omitempty"`
+	Expiration    time.Time       `json:"expiration,omitzero"`
 }
 
 // Attached are the policies of a user or group.
@@ -102,7 +102,7 @@ func ReadIAM(zipped []byte) (*IAM, error) {
 	for _, f := range all.files() {
 		if text, ok := content[f.name]; ok && string(bytes.TrimSpace(text)) != "null" {
 			if err := json.Unmarshal(text, f.content); err != nil {
-				return nil, &FileError{f.name, err}
+				return nil, invalidFile(f.name, err)
 			}
 		}
 	}

@@ -17,17 +17,9 @@ type Document struct {
 	Content []byte
 }
 
-// FileError is an error in a file of an export.
-type FileError struct {
-	Name string
-	Err  error
+func invalidFile(name string, err error) error {
+	return fmt.Errorf("the file %s is not valid: %w", name, err)
 }
-
-// Error implements error.
-func (e *FileError) Error() string { return fmt.Sprintf("the file %s is not valid: %v", e.Name, e.Err) }
-
-// Unwrap returns the cause.
-func (e *FileError) Unwrap() error { return e.Err }
 
 // Unzip returns the files in a zip file by name.
 func Unzip(zipped []byte) (map[string][]byte, error) {
@@ -39,7 +31,7 @@ func Unzip(zipped []byte) (map[string][]byte, error) {
 	for _, f := range r.File {
 		content, err := unzip(f, left)
 		if err != nil {
-			return nil, &FileError{f.Name, err}
+			return nil, invalidFile(f.Name, err)
 		}
 		files[f.Name] = content
 		left -= int64(len(content))

@@ -45,11 +45,7 @@ func Healthcheck(ctx context.Context) int {
 	first := strings.FieldsFunc(string(cmdline), func(r rune) bool { return r == 0 || r == ' ' })
 	for _, arg := range first[:min(2, len(first))] {
 		if name := filepath.Base(arg); slices.Contains(servers, name) {
-			path, err := exec.LookPath(name)
-			if err == nil {
-				err = syscall.Exec(path, []string{name, "healthcheck"}, os.Environ())
-			}
-			_, _ = os.Stderr.WriteString(err.Error() + "\n")
+			start([]string{name, "healthcheck"}) // returns only if it fails
 			return 1
 		}
 	}

@@ -106,8 +106,7 @@ func (s *session) newPingCommand() *cobra.Command {
 	var untilAlive bool
 	cmd := command("ping ALIAS", "Measure the response time of a store, once a second",
 		func(ctx context.Context, args []string) error {
-			next := time.NewTicker(time.Second)
-			defer next.Stop()
+			next := time.Tick(time.Second)
 			for i := 1; ; i++ {
 				took, err := s.healthy(ctx, args[0], "live")
 				if err == nil {
@@ -122,7 +121,7 @@ func (s *session) newPingCommand() *cobra.Command {
 						args[0], err)
 				}
 				select {
-				case <-next.C:
+				case <-next:
 				case <-ctx.Done():
 					return errors.New("stopped")
 				}

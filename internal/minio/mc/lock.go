@@ -119,8 +119,7 @@ func (s *session) newLegalHoldCommand() *cobra.Command {
 		func(ctx context.Context, t target, _ []string) error {
 			status, err := t.GetObjectLegalHold(ctx, t.bucket, t.key, minio.GetObjectLegalHoldOptions{})
 			if minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" {
-				off := minio.LegalHoldDisabled
-				status, err = &off, nil
+				status, err = new(minio.LegalHoldDisabled), nil
 			}
 			if err != nil {
 				return err

@@ -91,8 +91,7 @@ func (s *session) newRootCommand() *cobra.Command {
 
 // flagError adds to the error for a flag what to do instead.
 func flagError(cmd *cobra.Command, err error) error {
-	var missing *pflag.NotExistError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		if advice := insteadOfFlags()[missing.GetSpecifiedName()]; advice != "" {
 			return fmt.Errorf("%s --%s: %s", cmd.CommandPath(), missing.GetSpecifiedName(), advice)
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/cli"
 )
 
 func (s *session) newShareCommand() *cobra.Command {
@@ -74,7 +76,7 @@ func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bo
 	fields["key"] = key
 	curl := "curl " + address.String()
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		curl += " -F '" + name + "=" + strings.ReplaceAll(fields[name], "'", `'\''`) + "'"
+		curl += " -F " + cli.ShellQuote(name+"="+fields[name])
 	}
 	return curl + " -F file=@<FILE>", nil // the file is the last field
 }

@@ -101,13 +101,11 @@ func (l *Lock) Watch(lost func(error)) { l.stop = Watch(l.file, lost) }
 func Watch(file *os.File, lost func(error)) (stop func()) {
 	stopped, watching := make(chan struct{}), sync.WaitGroup{}
 	watching.Go(func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
 		for {
 			select {
 			case <-stopped:
 				return
-			case <-tick.C:
+			case <-time.After(time.Second):
 			}
 			if replaced(file) {
 				lost(fmt.Errorf("%s is another directory now, perhaps because its disk was mounted late. "+

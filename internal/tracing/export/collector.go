@@ -2,6 +2,7 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,10 +61,7 @@ func newCollector(log zerolog.Logger) (*collector, error) {
 // variable returns the setting of exporters with that name: the one for traces, or else the one for
 // all signals.
 func variable(name string) string {
-	if v := os.Getenv("OTEL_EXPORTER_OTLP_TRACES_" + name); v != "" {
-		return v
-	}
-	return os.Getenv("OTEL_EXPORTER_OTLP_" + name)
+	return cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), os.Getenv("OTEL_EXPORTER_OTLP_"+name))
 }
 
 // endpoint returns the URL for traces, nil if there is none.

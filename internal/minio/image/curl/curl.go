@@ -92,13 +92,9 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	}
 	code := 0
 	for _, url := range f.Args() {
-		err := o.get(ctx, url, out)
-		var failed failure
-		if code = 0; errors.As(err, &failed) {
-			code = failed.code
-			if !o.silent || o.showError {
-				fmt.Fprintln(errs, failed)
-			}
+		failed, ok := errors.AsType[failure](o.get(ctx, url, out))
+		if code = failed.code; ok && (!o.silent || o.showError) {
+			fmt.Fprintln(errs, failed)
 		}
 	}
 	return code
