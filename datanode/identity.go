@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -252,10 +253,7 @@ func (id *identity) check(dir, version, node, cluster string) error {
 	if id.cluster != "" && cluster != "" && cluster != id.cluster {
 		return refused(dir, "it belongs to cluster %s, the others to %s", cluster, id.cluster)
 	}
-	id.node = node
-	if cluster != "" {
-		id.cluster = cluster
-	}
+	id.node, id.cluster = node, cmp.Or(cluster, id.cluster)
 	return nil
 }
 

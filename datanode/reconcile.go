@@ -56,9 +56,7 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	if whole && (err == nil || errors.Is(err, ozerr.BlockNotFound)) {
 		// Only closed containers are reconciled as a whole. This replica may be open if om did
 		// not know of it, for example because the datanode came back with another id.
-		if cerr := o.s.set.CloseContainer(ctx, what.GetContainer()); cerr != nil {
-			err = cerr
-		}
+		err = cmp.Or(o.s.set.CloseContainer(ctx, what.GetContainer()), err)
 	}
 	if err == nil && whole {
 		o.s.compare.set(what.GetContainer(), false)
@@ -96,9 +94,7 @@ func (r *reconcile) run(ctx context.Context) error {
 	if err == nil {
 		r.lost, err = stillUsed(ctx, r.leader, r.order.GetContainer(), r.lost)
 	}
-	if err == nil {
-		err = r.retryable
-	}
+	err = cmp.Or(err, r.retryable)
 	if err == nil && r.repair.WritesNewLog() &&
 		slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] }) {
 		err = ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
@@ -108,9 +104,7 @@ func (r *reconcile) run(ctx context.Context) error {
 		r.repair.Abort()
 		return err
 	}
-	if ferr := r.repair.Finish(ctx); err == nil {
-		err = ferr
-	}
+	err = cmp.Or(err, r.repair.Finish(ctx))
 	if err == nil && len(r.lost) > 0 {
 		err = &lostError{r.lost,
 			ozerr.New(ozerr.BlockNotFound, "no source has good bytes of %d blocks of container %d, such as %d",

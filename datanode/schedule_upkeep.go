@@ -37,10 +37,7 @@ type scrubbing struct {
 }
 
 func (x *scrubbing) throttle(ctx context.Context, n int) error {
-	if err := x.rate.WaitN(ctx, n); err != nil {
-		return ozerr.Wrap(ozerr.Canceled, err, "waiting to verify")
-	}
-	return nil
+	return ozerr.Wrap(ozerr.Canceled, x.rate.WaitN(ctx, n), "waiting to verify")
 }
 
 const (
@@ -89,13 +86,9 @@ const (
 func (s *Server) checkDisks(ctx context.Context) {
 	again := false
 	for {
-		wait := s.cfg.DiskCheckInterval
+		wait, suspicion := s.cfg.DiskCheckInterval, s.set.CheckRequests()
 		if again {
-			wait = min(wait, recheckAfter)
-		}
-		suspicion := s.set.CheckRequests()
-		if again {
-			suspicion = nil // the next check is soon anyway
+			wait, suspicion = min(wait, recheckAfter), nil // the next check is soon anyway
 		}
 		if !ticks.Wait(ctx, wait, suspicion) {
 			return

@@ -24,10 +24,7 @@ func (o *orders) throttle(ctx context.Context, n int) error {
 	o.mu.Lock()
 	o.lastCopy = time.Now()
 	o.mu.Unlock()
-	if err := o.rate.WaitN(ctx, n); err != nil {
-		return ozerr.Wrap(ozerr.Timeout, err, "waiting to copy")
-	}
-	return nil
+	return ozerr.Wrap(ozerr.Timeout, o.rate.WaitN(ctx, n), "waiting to copy")
 }
 
 // copyingWithin is how long after the last copied bytes a copy counts as running.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -159,11 +160,7 @@ func isIdle(f *spooled) bool { return time.Since(f.used) > spoolIdle }
 func (s *Spool) tidy(needless func(*spooled) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, f := range s.files {
-		if needless(f) {
-			delete(s.files, id)
-		}
-	}
+	maps.DeleteFunc(s.files, func(_ string, f *spooled) bool { return needless(f) })
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package membership
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -37,12 +38,7 @@ func (m *Member) watchLeader() {
 }
 
 func hasLeader(n *raftnode.Node) bool {
-	for _, r := range n.Roles() {
-		if r.Leader {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.Roles(), func(r raftnode.Role) bool { return r.Leader })
 }
 
 // Outage returns why the oms have had no leader for some seconds and what to do, nil if they have one.

@@ -177,10 +177,7 @@ func (n *Node) awaitTransfer(ctx context.Context, f raft.Future) error {
 	n.wg.Go(func() { done <- f.Error() })
 	select {
 	case err := <-done:
-		if err != nil {
-			return ozerr.Wrap(ozerr.Unavailable, err, "transfer the leadership")
-		}
-		return nil
+		return ozerr.Wrap(ozerr.Unavailable, err, "transfer the leadership")
 	case <-ctx.Done():
 		return ozerr.Ended(ctx, "transfer the leadership")
 	}

@@ -99,8 +99,5 @@ func checkDocumentFormat(d *ompb.BucketDocument) error {
 	case "lifecycle":
 		_, err = expiration.Decode(d.Content)
 	}
-	if err != nil {
-		return ozerr.Wrap(ozerr.InvalidArgument, err, "parse the document")
-	}
-	return nil
+	return ozerr.Wrap(ozerr.InvalidArgument, err, "parse the document")
 }
