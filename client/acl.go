@@ -36,7 +36,7 @@ func (c *Client) SetObjectACL(ctx context.Context, ref KeyRef, acl ACL, expected
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, VersionId: ref.VersionID, IfGeneration: ref.Generation,
 		Acl: aclTo(&acl), ExpectedOwner: expectedOwner,
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetKeyAcl{SetKeyAcl: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return objectFrom(resp.GetKey()), err
 }
 

@@ -40,7 +40,7 @@ type ReplicaInfo struct {
 // (exclusive), and whether there are more. limit 0 means om's default.
 func (c *Client) ListContainers(ctx context.Context, after uint64, limit int) ([]ContainerInfo, bool, error) {
 	op := &ompb.ListContainers{After: after, Limit: limit32(limit)}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListContainers{ListContainers: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	page := resp.GetContainers()
 	return mapSlice(page.GetContainers(), containerInfoFrom), page.GetTruncated(), err
 }
@@ -48,14 +48,14 @@ func (c *Client) ListContainers(ctx context.Context, after uint64, limit int) ([
 // GetContainer returns a container and its replicas, or ozerr.ContainerNotFound.
 func (c *Client) GetContainer(ctx context.Context, id uint64) (ContainerInfo, error) {
 	op := &ompb.GetContainer{Container: id}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetContainer{GetContainer: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return containerInfoFrom(resp.GetContainer()), err
 }
 
 // CloseContainer begins to close an open container.
 func (c *Client) CloseContainer(ctx context.Context, id uint64) error {
 	op := &ompb.CloseContainerNow{Container: id}
-	_, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_CloseContainerNow{CloseContainerNow: op}})
+	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }
 
@@ -83,7 +83,7 @@ func (c *Client) MissingPastVersions(ctx context.Context, f func(MissingObject) 
 func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObject) error) error {
 	for after, more := []byte(nil), true; more; {
 		op := &ompb.ListMissingObjects{After: after, Past: past}
-		resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListMissingObjects{ListMissingObjects: op}})
+		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ type DiskInfo struct {
 
 // ListNodes returns every datanode that om has registered.
 func (c *Client) ListNodes(ctx context.Context) ([]NodeInfo, error) {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListNodes{ListNodes: &ompb.ListNodes{}}})
+	resp, err := c.submit(ctx, ompb.New(&ompb.ListNodes{}))
 	return mapSlice(resp.GetNodes().GetNodes(), nodeInfoFrom), err
 }
 
@@ -38,13 +38,13 @@ func (c *Client) ListNodes(ctx context.Context) ([]NodeInfo, error) {
 // DECOMMISSIONING or ENTERING_MAINTENANCE. Maintenance ends at until, unless that is zero.
 func (c *Client) SetNodeState(ctx context.Context, node, opState string, until time.Time) error {
 	op := &ompb.SetNodeState{Node: node, OpState: opState, UntilNs: toNS(until)}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetNodeState{SetNodeState: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
 // ForgetNode removes a dead datanode from om. It fails if a container still needs the datanode.
 func (c *Client) ForgetNode(ctx context.Context, node string) error {
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_ForgetNode{ForgetNode: &ompb.ForgetNode{Node: node}}})
+	_, err := c.submitOnce(ctx, ompb.New(&ompb.ForgetNode{Node: node}))
 	return err
 }
 

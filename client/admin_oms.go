@@ -25,7 +25,7 @@ type Roles struct {
 
 // Roles returns the oms of the cluster.
 func (c *Client) Roles(ctx context.Context) (Roles, error) {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetRoles{GetRoles: &ompb.GetRoles{}}})
+	resp, err := c.submit(ctx, ompb.New(&ompb.GetRoles{}))
 	roles := resp.GetRoles()
 	return Roles{
 		ClusterID: roles.GetClusterId(), Outage: roles.GetOutage(),
@@ -60,7 +60,6 @@ func (c *Client) FinalizeOMs(ctx context.Context) error {
 }
 
 func (c *Client) changeGroup(ctx context.Context, action ompb.ChangeGroup_Action, id string) error {
-	_, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ChangeGroup{ChangeGroup: &ompb.ChangeGroup{Action: action,
-		Id: id}}})
+	_, err := c.submit(ctx, ompb.New(&ompb.ChangeGroup{Action: action, Id: id}))
 	return err
 }

@@ -34,7 +34,7 @@ type Balancer struct {
 
 // Replication returns a report about redundancy, and about the work that restores it.
 func (c *Client) Replication(ctx context.Context) (ReplicationReport, error) {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetReplication{GetReplication: &ompb.GetReplication{}}})
+	resp, err := c.submit(ctx, ompb.New(&ompb.GetReplication{}))
 	return replicationFrom(resp.GetReplication()), err
 }
 
@@ -61,7 +61,7 @@ func (c *Client) StopBalancer(ctx context.Context) error {
 }
 
 func (c *Client) controlReplication(ctx context.Context, op *ompb.ControlReplication) error {
-	_, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ControlReplication{ControlReplication: op}})
+	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }
 
@@ -118,7 +118,7 @@ func (c *Client) Plan(ctx context.Context, a Assumption) ([]PlannedStep, error) 
 		plan.Balancer = &ompb.Balancer{Threshold: b.Threshold, MaxBytes: b.MaxBytes}
 	}
 	op := &ompb.GetReplication{Plan: plan}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetReplication{GetReplication: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil, err
 	}

@@ -54,13 +54,13 @@ func (c *Client) ReportProblems(ctx context.Context, source string, problems []P
 			Items:    p.Items,
 		})
 	}
-	_, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ReportProblems{ReportProblems: op}})
+	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }
 
 // Status returns the status of the cluster.
 func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetStatus{GetStatus: &ompb.GetStatus{}}})
+	resp, err := c.submit(ctx, ompb.New(&ompb.GetStatus{}))
 	if err != nil {
 		return ClusterStatus{}, err
 	}

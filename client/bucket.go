@@ -60,10 +60,10 @@ type CreateBucketOptions struct {
 // CreateBucket creates a bucket.
 func (c *Client) CreateBucket(ctx context.Context, o CreateBucketOptions) (Bucket, error) {
 	op := newBucketTo(o)
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CreateBucket{CreateBucket: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	if op.Scheme == SchemeNone && errors.Is(err, ozerr.NotSupported) { // an upgrade of om is not complete
 		op.Scheme = ""
-		resp, err = c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CreateBucket{CreateBucket: op}})
+		resp, err = c.submitOnce(ctx, ompb.New(op))
 	}
 	return bucketFrom(resp.GetBucket()), err
 }
@@ -83,7 +83,7 @@ func newBucketTo(o CreateBucketOptions) *ompb.CreateBucket {
 // DeleteBucket removes an empty bucket. expectedOwner "" accepts any owner.
 func (c *Client) DeleteBucket(ctx context.Context, ref BucketRef, expectedOwner string) error {
 	op := &ompb.DeleteBucket{Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_DeleteBucket{DeleteBucket: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	c.buckets.Purge()
 	return err
 }
@@ -91,7 +91,7 @@ func (c *Client) DeleteBucket(ctx context.Context, ref BucketRef, expectedOwner 
 // GetBucket returns a bucket. expectedOwner "" accepts any owner.
 func (c *Client) GetBucket(ctx context.Context, ref BucketRef, expectedOwner string) (Bucket, error) {
 	op := &ompb.GetBucket{Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetBucket{GetBucket: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return bucketFrom(resp.GetBucket()), err
 }
 
@@ -106,7 +106,7 @@ type ListBucketsOptions struct {
 // ListBuckets returns a page of buckets by name and whether there are more.
 func (c *Client) ListBuckets(ctx context.Context, o ListBucketsOptions) ([]Bucket, bool, error) {
 	op := &ompb.ListBuckets{Volume: o.Volume, Owner: o.Owner, Prefix: o.Prefix, After: o.After, Limit: limit32(o.Limit)}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListBuckets{ListBuckets: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return mapSlice(resp.GetBuckets().GetBuckets(), bucketFrom), resp.GetBuckets().GetTruncated(), err
 }
 

@@ -86,11 +86,11 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 	case change.Owner != "":
 		op.Change = &ompb.SetBucket_Owner{Owner: change.Owner}
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetBucket{SetBucket: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	// An upgrade of om is not complete.
 	if d := op.GetDocument(); len(d.GetPrincipals()) > 0 && errors.Is(err, ozerr.NotSupported) {
 		d.Principals = nil
-		resp, err = c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetBucket{SetBucket: op}})
+		resp, err = c.submitOnce(ctx, ompb.New(op))
 	}
 	return bucketFrom(resp.GetBucket()), err
 }
@@ -99,7 +99,7 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 // it has none.
 func (c *Client) GetBucketDocument(ctx context.Context, ref BucketRef, kind, expectedOwner string) (Document, error) {
 	op := &ompb.GetBucketDocument{Ref: bucketRefTo(ref), Kind: kind, ExpectedOwner: expectedOwner}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetBucketDocument{GetBucketDocument: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	d := resp.GetDocument()
 	return Document{Kind: d.GetKind(), Content: d.GetContent(), Index: d.GetIndex(), Principals: d.GetPrincipals()}, err
 }

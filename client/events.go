@@ -30,7 +30,7 @@ func (c *Client) ListenEvents(ctx context.Context, ref BucketRef, f EventFilter,
 		After:  after,
 		WaitMs: uint32(listenWait.Milliseconds()),
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListenEvents{ListenEvents: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil, after, err
 	}

@@ -46,7 +46,7 @@ func (c *Client) IAM(ctx context.Context, after uint64) (IAMChanges, error) {
 	var all IAMChanges
 	for from := ""; ; {
 		op := &ompb.GetIAM{After: after, From: from}
-		resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetIam{GetIam: op}})
+		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {
 			return IAMChanges{}, err
 		}
@@ -68,7 +68,7 @@ func (c *Client) IAM(ctx context.Context, after uint64) (IAMChanges, error) {
 // Secret keep theirs. If a key moves between two documents that both remain, its old one must come first.
 func (c *Client) ChangeIAM(ctx context.Context, ifVersion uint64, documents []IAMDocument) (uint64, error) {
 	op := &ompb.ChangeIAM{IfVersion: ifVersion, Documents: mapSlice(documents, iamDocumentTo)}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_ChangeIam{ChangeIam: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return resp.GetIam().GetVersion(), err
 }
 

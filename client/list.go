@@ -48,7 +48,7 @@ func (c *Client) listObjects(ctx context.Context, ref BucketRef, o ListOptions) 
 		Ref: bucketRefTo(ref), Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After,
 		Limit: limit32(o.Limit), ExpectedOwner: o.ExpectedOwner, Metadata: o.Metadata, At: momentTo(o.At),
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListKeys{ListKeys: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	page := resp.GetKeys()
 	if err = cmp.Or(err, checkMoment(o.At, page.GetAtIndex())); err != nil {
 		return Listing{}, err
@@ -96,7 +96,7 @@ func (c *Client) listVersions(ctx context.Context, ref BucketRef, o VersionListO
 		Ref: bucketRefTo(ref), Prefix: o.Prefix, Delimiter: o.Delimiter, AfterKey: o.AfterKey,
 		AfterVersion: o.AfterVersion, Limit: limit32(o.Limit), ExpectedOwner: o.ExpectedOwner, Metadata: o.Metadata,
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListVersions{ListVersions: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	page := resp.GetVersions()
 	return VersionListing{
 		Versions:       mapSlice(page.GetVersions(), keyFrom),

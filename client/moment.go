@@ -71,7 +71,7 @@ func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) 
 	op := &ompb.GetKey{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: momentTo(ref.At),
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	if err = cmp.Or(err, checkMoment(ref.At, resp.GetKey().GetAtIndex())); err != nil {
 		return Object{}, err
 	}

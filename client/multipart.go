@@ -121,10 +121,10 @@ func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) 
 	if !CombinesChecksum(o.ChecksumAlgorithm) {
 		op.GatewayChecksum, op.ChecksumAlgorithm, op.ChecksumType = o.ChecksumAlgorithm, "", ""
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CreateUpload{CreateUpload: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	if op.Initiator != "" && errors.Is(err, ozerr.NotSupported) { // an upgrade of om is not complete
 		op.Initiator = ""
-		resp, err = c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CreateUpload{CreateUpload: op}})
+		resp, err = c.submitOnce(ctx, ompb.New(op))
 	}
 	return uploadFrom(resp.GetUpload()), err
 }
@@ -146,11 +146,11 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 		salt = o.Encryption.Salt
 	}
 	failpoint.Hit("client/before-commit-part")
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CommitPart{CommitPart: &ompb.CommitPart{
+	resp, err := c.submitOnce(ctx, ompb.New(&ompb.CommitPart{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID, Number: limit32(number),
 		Size: size, Etag: digests.ETag, Checksums: mapSlice(digests.Checksums, checksumTo), Blocks: blocks,
 		ExpectedOwner: cmp.Or(o.ExpectedOwner, ref.ExpectedOwner), Salt: salt,
-	}}})
+	}))
 	if err != nil {
 		return Part{}, c.refused(blocks, err)
 	}
@@ -173,7 +173,7 @@ func (c *Client) CompleteUpload(ctx context.Context, ref UploadRef, parts []Part
 		op.ExpectedSize = new(uint64(o.ExpectedSize))
 	}
 	failpoint.Hit("client/before-complete")
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CompleteUpload{CompleteUpload: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	if err != nil {
 		return Object{}, err
 	}
@@ -189,7 +189,7 @@ func (c *Client) AbortUpload(ctx context.Context, ref UploadRef) error {
 		UploadId:      ref.ID,
 		ExpectedOwner: ref.ExpectedOwner,
 	}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_AbortUpload{AbortUpload: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
@@ -201,7 +201,7 @@ func (c *Client) GetUpload(ctx context.Context, ref UploadRef) (Upload, error) {
 		UploadId:      ref.ID,
 		ExpectedOwner: ref.ExpectedOwner,
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetUpload{GetUpload: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return uploadFrom(resp.GetUpload()), err
 }
 
@@ -211,7 +211,7 @@ func (c *Client) ListParts(ctx context.Context, ref UploadRef, after, limit int)
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID,
 		After: limit32(after), Limit: limit32(limit), ExpectedOwner: ref.ExpectedOwner,
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListParts{ListParts: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	page := resp.GetParts()
 	return PartListing{
 		Upload:    uploadFrom(page.GetUpload()),
@@ -226,7 +226,7 @@ func (c *Client) ListUploads(ctx context.Context, ref BucketRef, o UploadListOpt
 		Ref: bucketRefTo(ref), Prefix: o.Prefix, Delimiter: o.Delimiter, AfterKey: o.AfterKey,
 		AfterUploadId: o.AfterUploadID, Limit: limit32(o.Limit), ExpectedOwner: o.ExpectedOwner,
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListUploads{ListUploads: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	page := resp.GetUploads()
 	return UploadListing{
 		Uploads:        mapSlice(page.GetUploads(), uploadFrom),

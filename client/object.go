@@ -58,7 +58,7 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 		return Object{}, err
 	}
 	failpoint.Hit("client/before-commit")
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CommitKey{CommitKey: &ompb.CommitKey{
+	resp, err := c.submitOnce(ctx, ompb.New(&ompb.CommitKey{
 		Ref:           bucketRefTo(ref.BucketRef),
 		Key:           ref.Key,
 		Size:          size,
@@ -77,7 +77,7 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 		ModifiedNs:    toNS(o.Modified),
 		VersionId:     o.VersionID,
 		WriteOffset:   o.WriteOffset,
-	}}})
+	}))
 	if err != nil {
 		return Object{}, c.refused(blocks, err)
 	}
@@ -97,7 +97,7 @@ func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string
 		VersionId:     ref.VersionID,
 		ExpectedOwner: expectedOwner,
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return Object{}, err
 	}
@@ -121,7 +121,7 @@ func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string
 // parts.
 func (c *Client) StatObject(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	op := &ompb.GetKey{Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, Brief: true}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	o := objectFrom(resp.GetKey())
 	if err == nil && o.DeleteMarker {
 		err = ozerr.New(ozerr.KeyNotFound, "version %q of the key is a delete marker", o.VersionID)
@@ -186,7 +186,7 @@ func (c *Client) deleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 			MarkerId:         k.MarkerID,
 		})
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_DeleteKeys{DeleteKeys: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (c *Client) CopyObject(ctx context.Context, src, dst KeyRef, o CopyOptions)
 	if op.SourceAt = momentTo(src.At); op.SourceAt != nil {
 		op.SourceVersionId = "" // the moment names the version
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CopyKey{CopyKey: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return objectFrom(resp.GetKey()), err
 }
 
@@ -271,7 +271,7 @@ func (c *Client) RenameObject(ctx context.Context, ref KeyRef, to string, o Rena
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, To: to, Replace: o.Replace, Condition: conditionTo(o.Condition),
 		SourceCondition: conditionTo(o.SourceCondition), ExpectedOwner: o.ExpectedOwner, Token: o.Token,
 	}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_RenameKey{RenameKey: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
@@ -282,6 +282,6 @@ func (c *Client) SetObjectTags(ctx context.Context, ref KeyRef, tags map[string]
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, VersionId: ref.VersionID, IfGeneration: ref.Generation,
 		Tags: tags, ExpectedOwner: expectedOwner,
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetKeyTags{SetKeyTags: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return objectFrom(resp.GetKey()), err
 }

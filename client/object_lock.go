@@ -39,7 +39,7 @@ func (c *Client) SetObjectLock(ctx context.Context, ref KeyRef, change LockChang
 	if change.Retention != nil {
 		op.Change = &ompb.SetKeyLock_Retention{Retention: retentionTo(change.Retention)}
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetKeyLock{SetKeyLock: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return objectFrom(resp.GetKey()), err
 }
 

@@ -29,7 +29,7 @@ type QuotaChange struct{ Bytes, Objects *uint64 }
 
 // Usage returns the usage of a bucket, a volume or a user.
 func (c *Client) Usage(ctx context.Context, of UsageScope) (Usage, error) {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetUsage{GetUsage: &ompb.GetUsage{Of: scopeTo(of)}}})
+	resp, err := c.submit(ctx, ompb.New(&ompb.GetUsage{Of: scopeTo(of)}))
 	return usageFrom(resp.GetUsage()), err
 }
 
@@ -37,7 +37,7 @@ func (c *Client) Usage(ctx context.Context, of UsageScope) (Usage, error) {
 // ozerr.QuotaExceeded.
 func (c *Client) SetQuota(ctx context.Context, of UsageScope, change QuotaChange) (Usage, error) {
 	op := &ompb.SetQuota{Of: scopeTo(of), Bytes: change.Bytes, Objects: change.Objects}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetQuota{SetQuota: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return usageFrom(resp.GetUsage()), err
 }
 

@@ -45,11 +45,11 @@ func (c *Client) whereabouts(ctx context.Context, container uint64) *ompb.Replic
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
 	defer cancel()
 	op := &ompb.GetContainer{Container: container}
-	info, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetContainer{GetContainer: op}})
+	info, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil
 	}
-	list, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListNodes{ListNodes: &ompb.ListNodes{}}})
+	list, err := c.submit(ctx, ompb.New(&ompb.ListNodes{}))
 	if err != nil {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (c *Client) whereabouts(ctx context.Context, container uint64) *ompb.Replic
 // renew asks om for the list again. Only tokens and replicas may have changed, and bytes may have
 // been appended to the object.
 func (c *Client) renew(ctx context.Context, l *blockList) error {
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: l.renewal}})
+	resp, err := c.submit(ctx, ompb.New(l.renewal))
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *Client) keep(ctx context.Context, blocks []*commonpb.Block, kept time.D
 	for range ticks.Every(ctx, pause) {
 		op := &ompb.KeepBlocks{Blocks: mapSlice(blocks, (*commonpb.Block).GetId)}
 		timed, cancel := context.WithTimeout(ctx, pause)
-		_, _ = c.submit(timed, &ompb.Request{Op: &ompb.Request_KeepBlocks{KeepBlocks: op}})
+		_, _ = c.submit(timed, ompb.New(op))
 		cancel()
 	}
 }

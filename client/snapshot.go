@@ -31,28 +31,28 @@ func snapshotFrom(s *ompb.SnapshotInfo) Snapshot {
 // ozerr.SnapshotAlreadyExists if the name is taken.
 func (c *Client) CreateSnapshot(ctx context.Context, ref BucketRef, name string, at Moment) (Snapshot, error) {
 	op := &ompb.CreateSnapshot{Ref: bucketRefTo(ref), Name: name, At: momentTo(at)}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CreateSnapshot{CreateSnapshot: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return snapshotFrom(resp.GetSnapshot()), err
 }
 
 // DeleteSnapshot deletes a snapshot, or returns ozerr.SnapshotNotFound.
 func (c *Client) DeleteSnapshot(ctx context.Context, ref BucketRef, name string) error {
 	op := &ompb.DeleteSnapshot{Ref: bucketRefTo(ref), Name: name}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_DeleteSnapshot{DeleteSnapshot: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
 // RenameSnapshot gives a snapshot another name. The schedule no longer deletes it.
 func (c *Client) RenameSnapshot(ctx context.Context, ref BucketRef, name, to string) error {
 	op := &ompb.RenameSnapshot{Ref: bucketRefTo(ref), Name: name, To: to}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_RenameSnapshot{RenameSnapshot: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
 // ListSnapshots returns all snapshots of a bucket, the oldest state first.
 func (c *Client) ListSnapshots(ctx context.Context, ref BucketRef) ([]Snapshot, error) {
 	op := &ompb.ListSnapshots{Ref: bucketRefTo(ref)}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListSnapshots{ListSnapshots: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return mapSlice(resp.GetSnapshots().GetSnapshots(), snapshotFrom), err
 }
 
@@ -74,7 +74,7 @@ func (c *Client) Diff(ctx context.Context, ref BucketRef, from, to Moment, prefi
 			Prefix: prefix,
 			After:  after,
 		}
-		resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_DiffKeys{DiffKeys: op}})
+		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {
 			return err
 		}
@@ -103,6 +103,6 @@ func differenceFrom(change *ompb.KeyChange) (d Difference) {
 // objects have no ACLs and no locks.
 func (c *Client) ForkBucket(ctx context.Context, source BucketRef, at Moment, o CreateBucketOptions) (Bucket, error) {
 	op := &ompb.ForkBucket{Source: bucketRefTo(source), At: momentTo(at), Bucket: newBucketTo(o)}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_ForkBucket{ForkBucket: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return bucketFrom(resp.GetBucket()), err
 }

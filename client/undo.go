@@ -73,7 +73,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: momentTo(o.At), Prefix: o.Prefix, By: o.By,
 		After: o.After, Limit: limit32(o.Limit),
 	}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_PlanUndo{PlanUndo: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	steps := mapSlice(resp.GetUndoPlan().GetSteps(), func(s *ompb.UndoStep) UndoStep {
 		step := UndoStep{
 			Version: keyFrom(s.GetVersion()), Replaces: s.GetReplaces(), Noncurrent: s.GetRestore().GetNoncurrent(),
@@ -102,7 +102,7 @@ func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 			Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner,
 			Keys: mapSlice(steps[len(done.Errs):], func(s UndoStep) *ompb.KeyToRestore { return s.restore }),
 		}
-		resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_RestoreKeys{RestoreKeys: op}})
+		resp, err := c.submitOnce(ctx, ompb.New(op))
 		if err != nil {
 			return done, err
 		}
@@ -142,7 +142,7 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 		op := &ompb.PurgeHistory{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, Snapshots: o.Snapshots, After: after,
 		}
-		resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_PurgeHistory{PurgeHistory: op}})
+		resp, err := c.submitOnce(ctx, ompb.New(op))
 		if err != nil {
 			return sum, err
 		}
@@ -159,7 +159,7 @@ func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner st
 	var all []Bucket
 	for after, more := uint64(0), true; more; {
 		op := &ompb.ListDeletedBuckets{Volume: ref.Volume, Bucket: ref.Bucket, Owner: owner, AfterId: after}
-		resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListDeletedBuckets{ListDeletedBuckets: op}})
+		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {
 			return nil, err
 		}
@@ -178,7 +178,7 @@ func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner st
 // "". The bucket is empty; an undo to its History.Full brings the objects back.
 func (c *Client) UndeleteBucket(ctx context.Context, id uint64, name string) (Bucket, error) {
 	op := &ompb.UndeleteBucket{Id: id, Name: name}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_UndeleteBucket{UndeleteBucket: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	c.buckets.Purge()
 	return bucketFrom(resp.GetBucket()), err
 }

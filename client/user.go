@@ -36,21 +36,21 @@ func (c *Client) SetUser(ctx context.Context, u UserChange) (User, error) {
 		DisplayName: u.DisplayName,
 		Email:       u.Email,
 	}
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_SetUser{SetUser: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return userFrom(resp.GetUser()), err
 }
 
 // DeleteUser deletes a user and its secret. The name remains the owner of its buckets and objects.
 func (c *Client) DeleteUser(ctx context.Context, name string) error {
 	op := &ompb.DeleteUser{Name: name}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_DeleteUser{DeleteUser: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
 // GetUser returns a user, or ozerr.UserNotFound.
 func (c *Client) GetUser(ctx context.Context, q UserQuery) (User, error) {
 	op := &ompb.FindUser{Name: q.Name, CanonicalId: q.CanonicalID, Email: q.Email}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_FindUser{FindUser: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return userFrom(resp.GetUser()), err
 }
 
@@ -58,7 +58,7 @@ func (c *Client) GetUser(ctx context.Context, q UserQuery) (User, error) {
 // are more. limit 0 means om's default.
 func (c *Client) ListUsers(ctx context.Context, prefix, after string, limit int) ([]User, bool, error) {
 	op := &ompb.ListUsers{Prefix: prefix, After: after, Limit: limit32(limit)}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListUsers{ListUsers: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return mapSlice(resp.GetUsers().GetUsers(), userFrom), resp.GetUsers().GetTruncated(), err
 }
 
@@ -66,7 +66,7 @@ func (c *Client) ListUsers(ctx context.Context, prefix, after string, limit int)
 // Gateways verify signatures with it.
 func (c *Client) Credential(ctx context.Context, accessKey string) (Credential, error) {
 	op := &ompb.GetSecret{Name: accessKey, Action: ompb.GetSecret_VERIFY}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetSecret{GetSecret: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	u := resp.GetUser()
 	return Credential{User: u.GetName(), Secret: u.GetSecret(), IAMVersion: u.GetIamVersion()}, err
 }
@@ -96,7 +96,7 @@ func (c *Client) RevokeSecret(ctx context.Context, name string) error {
 }
 
 func (c *Client) secret(ctx context.Context, op *ompb.GetSecret) (string, error) {
-	resp, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_GetSecret{GetSecret: op}})
+	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return resp.GetUser().GetSecret(), err
 }
 

@@ -18,21 +18,21 @@ type Volume struct {
 // CreateVolume creates a volume. Owner "" means the caller.
 func (c *Client) CreateVolume(ctx context.Context, name, owner string) error {
 	op := &ompb.CreateVolume{Volume: name, Owner: owner}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_CreateVolume{CreateVolume: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
 // DeleteVolume removes an empty volume.
 func (c *Client) DeleteVolume(ctx context.Context, name string) error {
 	op := &ompb.DeleteVolume{Volume: name}
-	_, err := c.submitOnce(ctx, &ompb.Request{Op: &ompb.Request_DeleteVolume{DeleteVolume: op}})
+	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
 }
 
 // GetVolume returns a volume.
 func (c *Client) GetVolume(ctx context.Context, name string) (Volume, error) {
 	op := &ompb.GetVolume{Volume: name}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_GetVolume{GetVolume: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return volumeFrom(resp.GetVolume()), err
 }
 
@@ -40,7 +40,7 @@ func (c *Client) GetVolume(ctx context.Context, name string) (Volume, error) {
 // whether there are more. limit 0 means om's default.
 func (c *Client) ListVolumes(ctx context.Context, prefix, after string, limit int) ([]Volume, bool, error) {
 	op := &ompb.ListVolumes{Prefix: prefix, After: after, Limit: limit32(limit)}
-	resp, err := c.submit(ctx, &ompb.Request{Op: &ompb.Request_ListVolumes{ListVolumes: op}})
+	resp, err := c.submit(ctx, ompb.New(op))
 	return mapSlice(resp.GetVolumes().GetVolumes(), volumeFrom), resp.GetVolumes().GetTruncated(), err
 }
 

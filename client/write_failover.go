@@ -177,6 +177,6 @@ func (c *Client) report(key replicaKey, op *ompb.ReportBadReplica) {
 		ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
 		defer cancel()
 		// An error does not matter, because om also learns this from heartbeats and container reports.
-		_, _ = c.submit(ctx, &ompb.Request{Op: &ompb.Request_ReportBadReplica{ReportBadReplica: op}})
+		_, _ = c.submit(ctx, ompb.New(op))
 	})
 }

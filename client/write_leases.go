@@ -166,7 +166,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 
 func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFailedNodes bool) ([]lease, error) {
 	asked := time.Now()
-	resp, err := p.c.submit(ctx, &ompb.Request{Op: &ompb.Request_AllocateBlocks{AllocateBlocks: op}})
+	resp, err := p.c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ func (c *Client) release(blocks []*commonpb.Block) {
 		for blocks := c.unused.take(); len(blocks) > 0; blocks = c.unused.take() {
 			ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
 			op := &ompb.ReleaseBlocks{Blocks: blocks}
-			_, _ = c.submit(ctx, &ompb.Request{Op: &ompb.Request_ReleaseBlocks{ReleaseBlocks: op}})
+			_, _ = c.submit(ctx, ompb.New(op))
 			cancel()
 		}
 	})

@@ -24,8 +24,7 @@ func listBlocksAtOM(ctx context.Context, leader client.Submitter, id, after uint
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	list := &ompb.ListContainerBlocks{Container: id, AfterLocal: after, Limit: limit}
-	op := &ompb.Request_ListContainerBlocks{ListContainerBlocks: list}
-	resp, err := leader.Submit(ctx, &ompb.Request{Op: op})
+	resp, err := leader.Submit(ctx, ompb.New(list))
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "asking om for the blocks of container %d", id)
 	}

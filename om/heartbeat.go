@@ -65,8 +65,7 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	t.presence.note(time.Now())
 	s.member.Heard(hb, t.recovery)
 	if !t.nodes.IsCurrent(hb.Node) {
-		_, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_RegisterNode{
-			RegisterNode: &ompb.RegisterNode{Node: hb.Node}}})
+		_, err := s.node.Change(ctx, ompb.New(&ompb.RegisterNode{Node: hb.Node}))
 		if err != nil {
 			return nil, err
 		}

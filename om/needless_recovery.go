@@ -52,8 +52,7 @@ func (p *presence) outlasted(recovery time.Time, maxOffset time.Duration) bool {
 // overrule logs a recovery that is later than the needless one that a datanode reports.
 func (s *Server) overrule(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
 	needless := time.UnixMicro(int64(hb.Recovery))
-	_, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_ResumeFromCopy{ResumeFromCopy: &ompb.ResumeFromCopy{
-		Id: max(uint64(time.Now().UnixMicro()), hb.Recovery+1)}}})
+	_, err := s.node.Change(ctx, ompb.New(&ompb.ResumeFromCopy{Id: max(uint64(time.Now().UnixMicro()), hb.Recovery+1)}))
 	if err != nil {
 		return err
 	}

@@ -142,7 +142,7 @@ func (s *Server) skipIDs(ctx context.Context, term uint64) error {
 	if err != nil || next >= term || term < raftnode.FirstTimedTerm {
 		return err
 	}
-	_, err = s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_SkipIds{SkipIds: &ompb.SkipIDs{To: term}}})
+	_, err = s.node.Change(ctx, ompb.New(&ompb.SkipIDs{To: term}))
 	if errors.Is(err, ozerr.NotSupported) { // during an upgrade
 		return nil
 	}
@@ -156,8 +156,8 @@ func (s *Server) nameCluster(ctx context.Context, t *leaderState) error {
 		return err
 	}
 	if id == "" {
-		_, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_InitCluster{
-			InitCluster: &ompb.InitCluster{ClusterId: "CID-" + uuid.NewString(), FeatureLevel: ompb.FeatureLevel}}})
+		op := &ompb.InitCluster{ClusterId: "CID-" + uuid.NewString(), FeatureLevel: ompb.FeatureLevel}
+		_, err := s.node.Change(ctx, ompb.New(op))
 		if err != nil {
 			return fmt.Errorf("name the cluster: %w", err)
 		}

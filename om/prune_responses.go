@@ -16,8 +16,8 @@ func (s *Server) pruneResults(ctx context.Context, _ *leaderState) error {
 		return nil
 	}
 	before := idleSince(began, s.member.Clocks.Now().Earliest, time.Since(began.At), s.cfg.ResultsKept).UnixNano()
-	op := &ompb.Request_PruneResults{PruneResults: &ompb.PruneResults{BeforeNs: before}}
-	_, err := s.node.Change(ctx, &ompb.Request{Op: op})
+	op := &ompb.PruneResults{BeforeNs: before}
+	_, err := s.node.Change(ctx, ompb.New(op))
 	return err
 }
 

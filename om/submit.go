@@ -194,7 +194,7 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 func (s *Server) listenEvents(ctx context.Context, req *ompb.ListenEvents) (*ompb.Response, error) {
 	var bucket *ompb.Response
 	err := s.node.View(func(tx *table.Txn) error {
-		bucket = state.Read(tx, &ompb.Request{Op: &ompb.Request_GetBucket{GetBucket: &ompb.GetBucket{Ref: req.Ref}}})
+		bucket = state.Read(tx, ompb.New(&ompb.GetBucket{Ref: req.Ref}))
 		return ozerr.FromProto(bucket.Error)
 	})
 	if err != nil {

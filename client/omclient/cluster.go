@@ -154,7 +154,7 @@ func (o *OM) greet(ctx context.Context, call rpc.Call) error {
 
 func askGroup(ctx context.Context, call rpc.Call) (*ompb.GroupInfo, error) {
 	var resp ompb.Response
-	err := call(ctx, "om.Submit", &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}}, &resp)
+	err := call(ctx, "om.Submit", ompb.New(&ompb.GetGroup{}), &resp)
 	return resp.GetGroup(), err
 }
 

@@ -81,7 +81,7 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 		}
 		asked++
 		go func() { // ends with leaderTimeout at the latest; the loop below waits for it
-			resp, _ := other.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}})
+			resp, _ := other.Submit(ctx, ompb.New(&ompb.GetGroup{}))
 			responses <- resp.GetGroup() // nil with an error
 		}()
 	}

@@ -39,8 +39,8 @@ func secured(dir string, conf map[string]string) ([]byte, error) {
 
 // makeUser creates the user with its secret.
 func (s *storage) makeUser(ctx context.Context) error {
-	_, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetSecret{GetSecret: &ompb.GetSecret{
-		Name: secureUser, Action: ompb.GetSecret_SET, Secret: secureSecret}}})
+	_, err := s.om.Submit(ctx, ompb.New(&ompb.GetSecret{
+		Name: secureUser, Action: ompb.GetSecret_SET, Secret: secureSecret}))
 	return err
 }
 
@@ -70,7 +70,7 @@ func (s *storage) token(ctx context.Context, container uint64) ([]byte, error) {
 
 // tokenKeys gets the keys of block tokens from an om, like a datanode that is not registered yet.
 func (s *storage) tokenKeys(ctx context.Context) ([]*dnpb.TokenKey, error) {
-	resp, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetRoles{GetRoles: &ompb.GetRoles{}}})
+	resp, err := s.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
 	if err != nil {
 		return nil, err
 	}

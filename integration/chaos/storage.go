@@ -95,7 +95,7 @@ func (s *storage) redundant(ctx context.Context) (string, error) {
 // voters returns why not every om of the group has a vote, or "". An om gets a vote when it has caught
 // up.
 func (s *storage) voters(ctx context.Context) (string, error) {
-	resp, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetRoles{GetRoles: &ompb.GetRoles{}}})
+	resp, err := s.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
 	if err != nil {
 		return "", err
 	}
@@ -120,7 +120,7 @@ func (s *storage) look(ctx context.Context, read bool) (*copies, error) {
 		return nil, err
 	}
 	for after := uint64(0); ; {
-		resp, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_ListContainers{ListContainers: &ompb.ListContainers{After: after, Limit: 100}}})
+		resp, err := s.om.Submit(ctx, ompb.New(&ompb.ListContainers{After: after, Limit: 100}))
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +138,7 @@ func (s *storage) look(ctx context.Context, read bool) (*copies, error) {
 
 // living returns the datanodes that are healthy according to om, by id.
 func (s *storage) living(ctx context.Context) (map[string]*commonpb.Node, error) {
-	resp, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_ListNodes{ListNodes: &ompb.ListNodes{}}})
+	resp, err := s.om.Submit(ctx, ompb.New(&ompb.ListNodes{}))
 	if err != nil {
 		return nil, err
 	}
@@ -233,8 +233,7 @@ func (s *storage) compare(ctx context.Context, out *copies, container uint64, n 
 func (s *storage) referenced(ctx context.Context, container uint64) (referenced, freed map[uint64]*ompb.ContainerBlock, err error) {
 	referenced, freed = map[uint64]*ompb.ContainerBlock{}, map[uint64]*ompb.ContainerBlock{}
 	for after := uint64(0); ; {
-		resp, err := s.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_ListContainerBlocks{
-			ListContainerBlocks: &ompb.ListContainerBlocks{Container: container, AfterLocal: after}}})
+		resp, err := s.om.Submit(ctx, ompb.New(&ompb.ListContainerBlocks{Container: container, AfterLocal: after}))
 		if err != nil {
 			return nil, nil, err
 		}

@@ -120,8 +120,7 @@ var TransferLeader = Fault{"transfer of leadership", func(ctx context.Context, n
 		return err
 	}
 	defer oms.Close()
-	_, err = oms.Submit(ctx, &ompb.Request{Op: &ompb.Request_ChangeGroup{ChangeGroup: &ompb.ChangeGroup{
-		Action: ompb.ChangeGroup_TRANSFER, Id: others[0].Name}}})
+	_, err = oms.Submit(ctx, ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: others[0].Name}))
 	if err != nil {
 		n.Log("no transfer: %v", err) // the leader may have changed meanwhile
 	}

@@ -35,7 +35,7 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 	var leader, followers []S
 	for _, om := range oms {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
-		resp, err := om.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}})
+		resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
 		cancel()
 		switch g := resp.GetGroup(); {
 		case err != nil || g.GetClusterId() == "":
@@ -119,7 +119,7 @@ func request(ctx context.Context, om Source, want *ompb.GetBackup, timeout time.
 		resp, err := func() (*ompb.Response, error) {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			return om.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetBackup{GetBackup: want}})
+			return om.Submit(ctx, ompb.New(want))
 		}()
 		if err == nil {
 			return resp.GetBackup(), nil

@@ -62,6 +62,7 @@ var phrases = []phrase{
 	{[]string{"om", "client", "datanode"}, regexp.MustCompile(`"IN_SERVICE"`), "ompb.InService"},
 	{[]string{"om", "client", "datanode", "internal/cli"}, regexp.MustCompile(`"(ONE|THREE)"`), "a constant of ompb or client"},
 	{[]string{"om", "client"}, regexp.MustCompile(`uint32\(dnpb\.ContainerState`), "dnpb.ContainerState"},
+	{[]string{"om", "client", "datanode", "internal"}, regexp.MustCompile(`ompb\.Request\{\s*Op:`), "ompb.New"},
 	{[]string{"om"}, regexp.MustCompile(`(?i)replicated ?version`), "imported version"},
 	{[]string{"s3g", "client"}, regexp.MustCompile(`IsReplica\b|\bReplica +bool`), "an imported version"},
 	{[]string{"client", "datanode"}, regexp.MustCompile(`(?i)\bseal`), "truncate, digests or checksum"},

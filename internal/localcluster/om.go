@@ -46,7 +46,7 @@ func (c *Cluster) startMetadata(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	_, err := c.om.Submit(ctx, &ompb.Request{Op: &ompb.Request_ListNodes{ListNodes: &ompb.ListNodes{}}})
+	_, err := c.om.Submit(ctx, ompb.New(&ompb.ListNodes{}))
 	return err
 }
 

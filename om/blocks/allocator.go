@@ -228,9 +228,8 @@ func (a *allocator) create(ctx context.Context, r allocRequest) error {
 	for i, n := range nodes {
 		ids[i] = n.Id
 	}
-	resp, err := a.propose(ctx, &ompb.Request{Op: &ompb.Request_CreateContainer{
-		CreateContainer: &ompb.CreateContainer{
-			Replication: r.replication, Nodes: ids, Scheme: r.scheme, FixedScheme: r.fixedScheme}}})
+	resp, err := a.propose(ctx, ompb.New(&ompb.CreateContainer{
+		Replication: r.replication, Nodes: ids, Scheme: r.scheme, FixedScheme: r.fixedScheme}))
 	if err != nil {
 		return err
 	}

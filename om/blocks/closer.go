@@ -140,6 +140,5 @@ func (c *closer) order(ctx context.Context, cc *closingContainer, nodes []string
 }
 
 func setContainerState(id uint64, st dnpb.ContainerState) *ompb.Request {
-	return &ompb.Request{Op: &ompb.Request_SetContainerState{
-		SetContainerState: &ompb.SetContainerState{Container: id, State: st}}}
+	return ompb.New(&ompb.SetContainerState{Container: id, State: st})
 }

@@ -299,8 +299,7 @@ func (g *collector) forget(ctx context.Context) error {
 		for i, row := range batch {
 			short[i] = &ompb.DeletedBlock{Index: row.Index, Ordinal: row.Ordinal}
 		}
-		_, err := g.propose(ctx, &ompb.Request{Op: &ompb.Request_ForgetDeletedBlocks{
-			ForgetDeletedBlocks: &ompb.ForgetDeletedBlocks{Blocks: short}}})
+		_, err := g.propose(ctx, ompb.New(&ompb.ForgetDeletedBlocks{Blocks: short}))
 		if err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTok
 	row, key := k.make(last, now)
 	rows, keys = append(rows, row), append(keys, key)
 	op := &ompb.SetTokenKeys{Keys: rows}
-	if _, err := k.node.Change(ctx, &ompb.Request{Op: &ompb.Request_SetTokenKeys{SetTokenKeys: op}}); err != nil {
+	if _, err := k.node.Change(ctx, ompb.New(op)); err != nil {
 		return nil, nil, fmt.Errorf("set the token keys: %w", err)
 	}
 	k.log.Info().Uint64("key", row.Id).Int("keys", len(rows)).Msg("made a new token key")

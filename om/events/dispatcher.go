@@ -111,7 +111,7 @@ func forget(ctx context.Context, node *raftnode.Node, events []*ompb.EventInfo) 
 		for _, e := range some {
 			op.Events = append(op.Events, &ompb.EventInfo{Target: e.Target, Index: e.Index, Ordinal: e.Ordinal})
 		}
-		if _, err := node.Change(ctx, &ompb.Request{Op: &ompb.Request_ForgetEvents{ForgetEvents: op}}); err != nil {
+		if _, err := node.Change(ctx, ompb.New(op)); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,6 @@ import (
 
 // copyFork copies a page of keys to a fork, and reports whether there are more.
 func (s *Service) copyFork(ctx context.Context, b bucket) (bool, error) {
-	resp, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_CopyFork{CopyFork: &ompb.CopyFork{Ref: b.ref()}}})
+	resp, err := s.node.Change(ctx, ompb.New(&ompb.CopyFork{Ref: b.ref()}))
 	return resp.GetBucket().GetFork() != nil, err
 }

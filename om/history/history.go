@@ -119,7 +119,7 @@ func (s *Service) Configure(ctx context.Context) error {
 	if all != nil && all.DefaultWindowNs == want.DefaultWindowNs && all.Paused == want.Paused {
 		return nil
 	}
-	_, err = s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_ConfigureHistory{ConfigureHistory: want}})
+	_, err = s.node.Change(ctx, ompb.New(want))
 	return err
 }
 

@@ -33,7 +33,7 @@ func (s *Service) rotate(ctx context.Context, b bucket, all []*ompb.SnapshotInfo
 	own := slices.DeleteFunc(slices.Clone(all), func(s *ompb.SnapshotInfo) bool { return s.Schedule != kind })
 	if !slices.ContainsFunc(all, func(s *ompb.SnapshotInfo) bool { return s.Name == name }) {
 		op := &ompb.CreateSnapshot{Ref: b.ref(), Name: name, Schedule: kind}
-		resp, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_CreateSnapshot{CreateSnapshot: op}})
+		resp, err := s.node.Change(ctx, ompb.New(op))
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,7 @@ func (s *Service) rotate(ctx context.Context, b bucket, all []*ompb.SnapshotInfo
 	}
 	for _, old := range own[:max(len(own)-keep, 0)] {
 		op := &ompb.DeleteSnapshot{Ref: b.ref(), Name: old.Name}
-		_, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_DeleteSnapshot{DeleteSnapshot: op}})
+		_, err := s.node.Change(ctx, ompb.New(op))
 		if err != nil && !errors.Is(err, ozerr.SnapshotNotFound) {
 			return err
 		}

@@ -50,7 +50,7 @@ func (s *Service) expireDue(ctx context.Context, b bucket) (bool, error) {
 
 // expire drops a page of past versions. reason is the label for the metrics.
 func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHistory) (*ompb.Dropped, error) {
-	resp, err := s.node.Change(ctx, &ompb.Request{Op: &ompb.Request_ExpireHistory{ExpireHistory: r}})
+	resp, err := s.node.Change(ctx, ompb.New(r))
 	dropped := resp.GetDropped()
 	s.metrics.expired.WithLabelValues(reason).Add(float64(dropped.GetObjects()))
 	s.noteFreed(time.Now(), dropped.GetFreedBytes())
@@ -59,7 +59,7 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 
 // expireMoments drops a page of the moments before a time.
 func (s *Service) expireMoments(ctx context.Context, before int64) error {
-	op := &ompb.Request_ExpireMoments{ExpireMoments: &ompb.ExpireMoments{BeforeNs: before}}
-	_, err := s.node.Change(ctx, &ompb.Request{Op: op})
+	op := &ompb.ExpireMoments{BeforeNs: before}
+	_, err := s.node.Change(ctx, ompb.New(op))
 	return err
 }

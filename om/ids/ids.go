@@ -29,8 +29,7 @@ func (r *Range) Take(ctx context.Context, n uint64) (uint64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.end-r.next < n {
-		resp, err := r.propose(ctx, &ompb.Request{Op: &ompb.Request_ReserveIds{
-			ReserveIds: &ompb.ReserveIDs{Kind: r.kind, Count: max(n, r.step)}}})
+		resp, err := r.propose(ctx, ompb.New(&ompb.ReserveIDs{Kind: r.kind, Count: max(n, r.step)}))
 		if err != nil {
 			return 0, err
 		}

@@ -26,7 +26,7 @@ func (s *Service) AbortExpiredUploads(ctx context.Context, node *raftnode.Node) 
 		return err
 	}
 	for _, u := range old {
-		_, err := node.Change(ctx, &ompb.Request{Op: &ompb.Request_AbortUpload{AbortUpload: u}})
+		_, err := node.Change(ctx, ompb.New(u))
 		if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
 			return err
 		}
@@ -44,7 +44,7 @@ func expiredUploads(ctx context.Context, tx *table.Txn, before int64) ([]*ompb.A
 			if len(old) >= maxExpired || ctx.Err() != nil {
 				return old, ctx.Err()
 			}
-			page := state.Read(tx, &ompb.Request{Op: &ompb.Request_ListUploads{ListUploads: list}}).GetUploads()
+			page := state.Read(tx, ompb.New(list)).GetUploads()
 			for _, u := range page.GetUploads() {
 				if u.InitiatedNs < before {
 					old = append(old, &ompb.AbortUpload{Ref: list.Ref, Key: u.Key, UploadId: u.UploadId})

@@ -55,7 +55,7 @@ func (x *expirer) run(ctx context.Context) error {
 
 // load reads the bucket and, the first time, its rules.
 func (x *expirer) load(tx *table.Txn) error {
-	b := state.Read(tx, &ompb.Request{Op: &ompb.Request_GetBucket{GetBucket: &ompb.GetBucket{Ref: x.ref}}}).GetBucket()
+	b := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: x.ref})).GetBucket()
 	index := b.GetDocuments()[kind]
 	if b.GetId() != x.id || index == 0 || (x.config != nil && index != x.index) {
 		return errors.Join(tx.Err(), errChanged)
@@ -109,7 +109,7 @@ func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.
 		return false
 	}
 	list.Prefix = prefix
-	page := state.Read(tx, &ompb.Request{Op: &ompb.Request_ListVersions{ListVersions: list}}).GetVersions()
+	page := state.Read(tx, ompb.New(list)).GetVersions()
 	versions := page.GetVersions()
 	if !page.GetTruncated() {
 		versions = append(versions, nil) // the end
@@ -143,7 +143,7 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 	}
 	if expiration.AsksTags(x.config, &v) {
 		get := &ompb.GetKey{Ref: x.ref, Key: v.Key, VersionId: versionName(f.info)}
-		resp := state.Read(tx, &ompb.Request{Op: &ompb.Request_GetKey{GetKey: get}})
+		resp := state.Read(tx, ompb.New(get))
 		v.Tags, v.TagsUnknown = resp.GetKey().GetKey().GetMeta().GetTags(), false
 		if verdict = expiration.Judge(x.config, &v, x.days); verdict.Action == expiration.Keep ||
 			verdict.Due.After(now) {
@@ -211,7 +211,7 @@ func (x *expirer) uploads(ctx context.Context) error {
 	list := &ompb.ListUploads{Ref: x.ref, Limit: pageSize}
 	var due []*ompb.AbortUpload
 	find := func(tx *table.Txn, now time.Time) (more bool) {
-		page := state.Read(tx, &ompb.Request{Op: &ompb.Request_ListUploads{ListUploads: list}}).GetUploads()
+		page := state.Read(tx, ompb.New(list)).GetUploads()
 		due = nil
 		for _, u := range page.GetUploads() {
 			when, _ := expiration.AbortDue(x.config, u.Key, time.Unix(0, u.InitiatedNs), x.days)

@@ -150,9 +150,9 @@ func (m *Member) askToJoin(leader string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, joinTimeout)
 	defer cancel()
 	own := m.self()
-	resp, err := m.ask(ctx, leader, &ompb.Request{Op: &ompb.Request_JoinGroup{JoinGroup: &ompb.JoinGroup{
+	resp, err := m.ask(ctx, leader, ompb.New(&ompb.JoinGroup{
 		Id: own.ID, RaftAddress: own.RaftAddress, RpcAddress: own.RPCAddress, FeatureLevel: ompb.FeatureLevel,
-		ClusterId: m.cluster()}}})
+		ClusterId: m.cluster()}))
 	if err == nil {
 		err = raftnode.NoteCluster(m.cfg.Dir, resp.GetGroup().GetClusterId())
 	}

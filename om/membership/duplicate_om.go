@@ -65,7 +65,7 @@ func (m *Member) runsAt(address string) bool {
 	c := rpc.NewClient(address, rpc.ClientOptions{Conns: 1, Key: m.cfg.AdminKey})
 	defer c.Close()
 	var resp ompb.Response
-	err := c.Call(ctx, "om.Submit", &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}}, &resp)
+	err := c.Call(ctx, "om.Submit", ompb.New(&ompb.GetGroup{}), &resp)
 	info := resp.GetGroup()
 	return err == nil && resp.Error == nil && info.GetId() == m.cfg.ID && info.Process != m.process && !info.Fresh
 }

@@ -30,7 +30,7 @@ func (m *Member) ask(ctx context.Context, id string, req *ompb.Request) (*ompb.R
 func (m *Member) askGroup(ctx context.Context, id string) (*ompb.GroupInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	resp, err := m.ask(ctx, id, &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}})
+	resp, err := m.ask(ctx, id, ompb.New(&ompb.GetGroup{}))
 	return resp.GetGroup(), err
 }
 
@@ -250,8 +250,8 @@ func (m *Member) askForVote() error {
 	if err != nil || g.Leader == "" {
 		return err
 	}
-	_, err = m.ask(ctx, g.Leader, &ompb.Request{Op: &ompb.Request_ChangeGroup{ChangeGroup: &ompb.ChangeGroup{
-		Action: ompb.ChangeGroup_PROMOTE, Id: m.cfg.ID, Applied: g.Applied, ClusterId: m.cluster()}}})
+	_, err = m.ask(ctx, g.Leader, ompb.New(&ompb.ChangeGroup{
+		Action: ompb.ChangeGroup_PROMOTE, Id: m.cfg.ID, Applied: g.Applied, ClusterId: m.cluster()}))
 	if err == nil {
 		m.log.Info().Uint64("applied", g.Applied).Msg("caught up: this om is a voter")
 	}
@@ -278,6 +278,6 @@ func (m *Member) LeaderStatus(ctx context.Context) (*ompb.ClusterStatus, error) 
 	if m.peers == nil || g.Leader == "" {
 		return nil, ozerr.New(ozerr.NotLeader, "there is no leader now")
 	}
-	resp, err := m.ask(ctx, g.Leader, &ompb.Request{Op: &ompb.Request_GetStatus{GetStatus: &ompb.GetStatus{}}})
+	resp, err := m.ask(ctx, g.Leader, ompb.New(&ompb.GetStatus{}))
 	return resp.GetStatus(), err
 }

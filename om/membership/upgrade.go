@@ -37,8 +37,8 @@ func (m *Member) RaiseAlone(ctx context.Context) error {
 }
 
 func (m *Member) raise(ctx context.Context) error {
-	op := &ompb.Request_SetFeatureLevel{SetFeatureLevel: &ompb.SetFeatureLevel{Level: ompb.FeatureLevel}}
-	_, err := m.node.Change(ctx, &ompb.Request{Op: op})
+	op := &ompb.SetFeatureLevel{Level: ompb.FeatureLevel}
+	_, err := m.node.Change(ctx, ompb.New(op))
 	if err == nil {
 		m.log.Info().Uint32("level", ompb.FeatureLevel).
 			Msg("raised the feature level: older versions of om can no longer be used")

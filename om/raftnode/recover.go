@@ -159,8 +159,7 @@ func (n *Node) resume(m storedState, now time.Time) error {
 	if err := n.logs.votes.SetUint64([]byte("CurrentTerm"), term); err != nil {
 		return err
 	}
-	req, err := proto.Marshal(&ompb.Request{Op: &ompb.Request_ResumeFromCopy{ResumeFromCopy: &ompb.ResumeFromCopy{
-		Id: max(uint64(now.UnixMicro()), n.fsm.recovery.Load()+1)}}})
+	req, err := proto.Marshal(ompb.New(&ompb.ResumeFromCopy{Id: max(uint64(now.UnixMicro()), n.fsm.recovery.Load()+1)}))
 	if err != nil {
 		return err
 	}

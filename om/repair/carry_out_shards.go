@@ -42,7 +42,7 @@ func (m *Manager) doShards(ctx context.Context, now time.Time, s *step) error {
 func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	failpoint.Hit("om/before-switch")
 	set := &ompb.SetContainerShards{Container: s.container, Encoding: s.Encoding, Nodes: s.Nodes, Replaces: s.before}
-	_, err := m.propose(ctx, &ompb.Request{Op: &ompb.Request_SetContainerShards{SetContainerShards: set}})
+	_, err := m.propose(ctx, ompb.New(set))
 	if errors.Is(err, ozerr.InvalidRequest) {
 		m.log.Warn().Err(err).Uint64("container", s.container).Msg("could not change the shards of a container")
 		return nil

@@ -84,7 +84,7 @@ func (m *Manager) AdvanceNode(ctx context.Context, n *ompb.NodeInfo, next ompb.N
 			return nil
 		}
 		op := &ompb.SetNodeState{Node: n.Node.Id, OpState: string(next), UntilNs: n.UntilNs}
-		_, err := m.propose(ctx, &ompb.Request{Op: &ompb.Request_SetNodeState{SetNodeState: op}})
+		_, err := m.propose(ctx, ompb.New(op))
 		if err == nil {
 			m.nodes.SetState(n.Node.Id, next, n.UntilNs)
 		}
@@ -105,7 +105,7 @@ func (m *Manager) forgettable(n *ompb.NodeInfo, s *survey, a *assessment) bool {
 }
 
 func (m *Manager) forget(ctx context.Context, id string) error {
-	_, err := m.propose(ctx, &ompb.Request{Op: &ompb.Request_ForgetNode{ForgetNode: &ompb.ForgetNode{Node: id}}})
+	_, err := m.propose(ctx, ompb.New(&ompb.ForgetNode{Node: id}))
 	if errors.Is(err, ozerr.InvalidRequest) {
 		return nil // it has a container again
 	}

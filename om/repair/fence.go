@@ -26,8 +26,7 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 {
 		return nil
 	}
-	_, err := m.propose(ctx, &ompb.Request{Op: &ompb.Request_FenceContainers{
-		FenceContainers: &ompb.FenceContainers{Containers: containers}}})
+	_, err := m.propose(ctx, ompb.New(&ompb.FenceContainers{Containers: containers}))
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ const stepKeys = 1000
 func Count(ctx context.Context, node *raftnode.Node) (complete bool, err error) {
 	for began := time.Now(); time.Since(began) < time.Second; {
 		op := &ompb.CountUsage{Limit: stepKeys}
-		resp, err := node.Change(ctx, &ompb.Request{Op: &ompb.Request_CountUsage{CountUsage: op}})
+		resp, err := node.Change(ctx, ompb.New(op))
 		if err != nil || !resp.GetUsage().GetIncomplete() {
 			return err == nil, err
 		}

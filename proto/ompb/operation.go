@@ -1,12 +1,33 @@
 package ompb
 
 import (
+	"fmt"
 	"reflect"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
+
+// New returns the request for an operation, such as a *CommitKey. It panics if op is another message.
+func New(op proto.Message) *Request {
+	wrapper, ok := wrappers()[reflect.TypeOf(op)]
+	if !ok {
+		panic(fmt.Sprintf("ompb: %T is not an operation", op))
+	}
+	w := reflect.New(wrapper)
+	w.Elem().Field(0).Set(reflect.ValueOf(op))
+	return &Request{Op: w.Interface().(isRequest_Op)}
+}
+
+// wrappers maps the Go type of each operation to the struct in which Request.op contains it.
+var wrappers = sync.OnceValue(func() map[reflect.Type]reflect.Type {
+	m := make(map[reflect.Type]reflect.Type)
+	for pointer := range operations() {
+		m[pointer.Elem().Field(0).Type] = pointer.Elem()
+	}
+	return m
+})
 
 // Operation returns the properties of the request's type, as om.proto declares them. They
 // are empty (kind UNKNOWN) for a request without an operation.

@@ -24,3 +24,22 @@ func BenchmarkOperation(b *testing.B) {
 		}
 	}
 }
+
+// TestNew also fails if two operations have the same type of message.
+func TestNew(t *testing.T) {
+	fields := (&Request{}).ProtoReflect().Descriptor().Oneofs().ByName("op").Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		op := (&Request{}).ProtoReflect().NewField(field).Message().Interface()
+		if req := New(op).ProtoReflect(); !req.Has(field) || req.Get(field).Message().Interface() != op {
+			t.Errorf("%s: got %v", field.Name(), req.Interface())
+		}
+	}
+}
+
+func BenchmarkNew(b *testing.B) {
+	op := &GetKey{}
+	for b.Loop() {
+		New(op)
+	}
+}

@@ -124,7 +124,7 @@ func (c *cluster) home(ctx context.Context, key string) (string, error) {
 	}
 	at := o.Locations()[0]
 	op := &ompb.GetContainer{Container: at.Container}
-	resp, err := c.raw.Submit(ctx, &ompb.Request{Op: &ompb.Request_GetContainer{GetContainer: op}})
+	resp, err := c.raw.Submit(ctx, ompb.New(op))
 	if err != nil {
 		return "", err
 	}

@@ -51,7 +51,7 @@ func awaitUpgrade[S backup.Source](ctx context.Context, oms []S) error {
 		current, older := 0, 0
 		for _, om := range oms {
 			asking, cancel := context.WithTimeout(ctx, upgradeCheck)
-			resp, err := om.Submit(asking, &ompb.Request{Op: &ompb.Request_GetGroup{GetGroup: &ompb.GetGroup{}}})
+			resp, err := om.Submit(asking, ompb.New(&ompb.GetGroup{}))
 			cancel()
 			switch {
 			case err != nil:
