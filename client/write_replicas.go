@@ -33,8 +33,11 @@ const stragglerFactor = 4
 // goroutine holds ch until it does.
 func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough int, req *dnpb.WriteRequest, ch *chunk,
 	data []byte) (acked []*commonpb.Node, failed []replicaError) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	if len(nodes) > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel() // ends the writes that were too slow
+	}
 	req.ProgressMs = ProgressMs(c.cfg.WriteTimeout)
 	results, progress := make(chan writeResult, len(nodes)), newSignal()
 	for i, n := range nodes {
@@ -97,7 +100,7 @@ func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int
 				patience = time.After(max(c.cfg.StragglerAfter, stragglerFactor*took) - took)
 			}
 		case <-progress:
-			if ended != nil {
+			if ctx.Err() == nil {
 				late.Reset(c.cfg.WriteTimeout + overtime)
 			}
 		case <-patience:

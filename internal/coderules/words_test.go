@@ -127,7 +127,7 @@ var restrictedWords = []restricted{
 	{"blocks fleet secrets status truetime", `(?i)\b(a|the|these|another|other|new|same|different) keys?\b`, "",
 		"a qualified key"},
 	{". history lifecycle state", `\bkey :?= table\.\w+Key\(|for key\b.* range table\.`, "", "row"},
-	{"blocks fleet membership raftnode repair table", `(?i)owner|\bown(s|ed|ing)\b`, `Owner: +info\.Owner`,
+	{"blocks fleet membership raftnode repair table", `(?i)owner|\bown(s|ed|ing)\b`, `Owner: +take\(&rest\.Owner`,
 		"reference; only users own things"},
 	{"membership raftnode secrets table truetime", `(?i)replicas?\b`, "", "om or node; containers have replicas"},
 	{"state history", `(?im)^.*(block.*(owner|\bown(s|ed)\b)|(owner|\bown(s|ed)\b).*block).*$`, "",

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
@@ -19,6 +21,12 @@ func bucketResponse(b *ompb.BucketInfo) *ompb.Response {
 // bucket returns the bucket that ref names. If expectedOwner, a user's name or canonical id, is
 // set and does not match, the error is WrongBucketOwner.
 func (c *call) bucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketInfo, error) {
+	b, err := c.sharedBucket(ref, expectedOwner)
+	return proto.CloneOf(b), err
+}
+
+// sharedBucket is bucket for callers that do not change the result.
+func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketInfo, error) {
 	volume, name := ref.GetVolume(), ref.GetBucket()
 	if volume == "" {
 		v, ok := table.S3Names.Get(c.tx, []byte(name))
@@ -27,7 +35,7 @@ func (c *call) bucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketIn
 		}
 		volume = string(v)
 	}
-	b := c.bucketRow(volume, name)
+	b := c.sharedBucketRow(volume, name)
 	if b == nil {
 		if _, err := c.volume(volume); err != nil {
 			return nil, err
@@ -45,12 +53,17 @@ func ownedBy(b *ompb.BucketInfo, expected string) (*ompb.BucketInfo, error) {
 	return b, nil
 }
 
-// bucketRow returns nil if there is no such bucket. A name with a 0x00 could match another row.
+// bucketRow returns nil if there is no such bucket.
 func (c *call) bucketRow(volume, name string) *ompb.BucketInfo {
-	if strings.IndexByte(volume, 0) >= 0 || strings.IndexByte(name, 0) >= 0 {
+	return proto.CloneOf(c.sharedBucketRow(volume, name))
+}
+
+// sharedBucketRow is bucketRow for callers that do not change the result.
+func (c *call) sharedBucketRow(volume, name string) *ompb.BucketInfo {
+	if strings.IndexByte(volume, 0) >= 0 || strings.IndexByte(name, 0) >= 0 { // they could match another row
 		return nil
 	}
-	return table.Buckets.Get(c.tx, table.BucketKey(volume, name))
+	return table.Buckets.Shared(c.tx, table.BucketKey(volume, name))
 }
 
 func (c *call) putBucket(b *ompb.BucketInfo) {

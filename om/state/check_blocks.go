@@ -2,8 +2,8 @@ package state
 
 import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // checkBlocks checks that an object of this size may consist of these blocks. They must be
@@ -13,17 +13,15 @@ func (c *call) checkBlocks(bs []*commonpb.Block, size uint64, share bool) error 
 	if err := checkPieces(bs, size); err != nil {
 		return err
 	}
-	containers := make(map[uint64]*ompb.ContainerInfo)
 	for _, b := range bs {
 		id := idOf(b)
-		if containers[id.container] == nil {
-			if containers[id.container] = Container(c.tx, id.container); containers[id.container] == nil {
-				return noContainer(id.container)
-			}
+		container := table.Containers.Shared(c.tx, table.U64(id.container))
+		if container == nil {
+			return noContainer(id.container)
 		}
 		row, ok := c.blockRow(id)
 		switch whole := b.Offset == 0 && b.Length == b.BlockLength; {
-		case !ok && whole && containers[id.container].Fenced:
+		case !ok && whole && container.Fenced:
 			return ozerr.New(ozerr.ContainerClosed,
 				"container %d is closed for commits: the object was written too long ago", id.container)
 		case !ok && whole:

@@ -6,7 +6,6 @@ import (
 	"iter"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -44,7 +43,7 @@ func (c *call) listContainerBlocks(r *ompb.ListContainerBlocks) (*ompb.Response,
 	list, limit := &ompb.ContainerBlocks{
 		Container: m,
 	}, int(cmp.Or(min(r.Limit, maxContainerBlocks), maxContainerBlocks))
-	list.Nodes = c.registered(m.Nodes, map[string]*commonpb.Node{})
+	list.Nodes = c.registered(m.Nodes)
 	for b := range BlocksOf(c.tx, r.Container, r.AfterLocal) {
 		if len(list.Blocks) == limit {
 			list.Truncated = true

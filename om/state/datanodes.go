@@ -3,11 +3,12 @@ package state
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
 )
 
 func (c *call) registerNode(r *ompb.RegisterNode) (*ompb.Response, error) {
@@ -28,13 +29,10 @@ func (c *call) listNodes(*ompb.ListNodes) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Nodes{Nodes: list}}, nil
 }
 
-// registered returns the datanodes with these ids, without those that are not registered. known caches them.
-func (c *call) registered(ids []string, known map[string]*commonpb.Node) (list []*commonpb.Node) {
+// registered returns the datanodes with these ids, without those that are not registered. They must not be changed.
+func (c *call) registered(ids []string) (list []*commonpb.Node) {
 	for _, id := range ids {
-		if _, ok := known[id]; !ok {
-			known[id] = table.Nodes.Get(c.tx, []byte(id)).GetNode()
-		}
-		if n := known[id]; n != nil {
+		if n := table.Nodes.Shared(c.tx, []byte(id)).GetNode(); n != nil {
 			list = append(list, n)
 		}
 	}

@@ -2,14 +2,17 @@ package state
 
 import (
 	"github.com/mini-ozone/mini-ozone/om/table"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// getKey returns a version and the nodes of its blocks, or a delete marker.
-func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error) {
+// getKey returns a version and the nodes of its blocks, or a delete marker. The bucket and the nodes in the
+// response are shared with other responses.
+func (c *call) getKey(r *ompb.GetKey) (*ompb.Response, error) {
+	b, err := c.sharedBucket(r.Ref, r.ExpectedOwner)
+	if err != nil {
+		return nil, err
+	}
 	result := &ompb.KeyResult{Bucket: b, Locations: map[uint64]*ompb.Replicas{}}
-	var err error
 	if r.At != nil {
 		result.Key, result.AtIndex, err = c.objectAt(b, r.Key, r.VersionId, r.At)
 	} else if result.Key = c.requested(b, r); result.Key == nil {
@@ -22,11 +25,10 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 	if r.Brief && r.VersionId == "" {
 		k.Blocks, k.Parts = nil, nil
 	}
-	nodes := map[string]*commonpb.Node{}
 	for _, block := range k.Blocks {
 		id := block.GetId().GetContainer()
 		if result.Locations[id] == nil {
-			result.Locations[id] = c.replicas(id, nodes)
+			result.Locations[id] = c.replicas(id)
 		}
 	}
 	return &ompb.Response{Result: &ompb.Response_Key{Key: result}}, nil
@@ -50,9 +52,8 @@ func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
 	return k
 }
 
-// replicas returns the registered nodes of a container, which of an encoded one are all its nodes. known
-// caches the nodes.
-func (c *call) replicas(container uint64, known map[string]*commonpb.Node) *ompb.Replicas {
-	m := Container(c.tx, container)
-	return &ompb.Replicas{Nodes: c.registered(m.GetNodes(), known), FirstBlocks: m.GetEncoding().GetFirstBlocks()}
+// replicas returns the registered nodes of a container, which of an encoded one are all its nodes.
+func (c *call) replicas(container uint64) *ompb.Replicas {
+	m := table.Containers.Shared(c.tx, table.U64(container))
+	return &ompb.Replicas{Nodes: c.registered(m.GetNodes()), FirstBlocks: m.GetEncoding().GetFirstBlocks()}
 }

@@ -84,7 +84,7 @@ var reads = newHandlers(
 	handle((*call).getUsage),
 
 	// Keys and uploads
-	inBucket((*call).getKey),
+	handle((*call).getKey),
 	inBucket((*call).listKeys),
 	inBucket((*call).listVersions),
 	inUpload((*call).getUpload),

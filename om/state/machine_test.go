@@ -124,8 +124,33 @@ func (m *machine) stamp(req *ompb.Request) {
 	}
 }
 
+// shareRows returns a function that fails the test if one of the rows that are shared now has been changed in place.
+// Other requests may be reading them at the same time.
+func (m *machine) shareRows() (check func()) {
+	tx := m.db.View()
+	defer tx.Discard()
+	copies := map[proto.Message]proto.Message{}
+	for key, row := range table.Buckets.Scan(tx, nil, nil) {
+		copies[table.Buckets.Shared(tx, key)] = row
+	}
+	for key, row := range table.Containers.Scan(tx, nil, nil) {
+		copies[table.Containers.Shared(tx, key)] = row
+	}
+	for key, row := range table.Nodes.Scan(tx, nil, nil) {
+		copies[table.Nodes.Shared(tx, key)] = row
+	}
+	return func() {
+		for shared, row := range copies {
+			if !proto.Equal(shared, row) {
+				m.t.Fatalf("the shared row %v was changed to %v", row, shared)
+			}
+		}
+	}
+}
+
 func (m *machine) do(req *ompb.Request) *ompb.Response {
 	m.t.Helper()
+	defer m.shareRows()()
 	if req.Operation().GetKind() == ompb.Operation_READ {
 		tx, end := m.view()
 		defer end()

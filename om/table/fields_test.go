@@ -3,9 +3,10 @@ package table
 import (
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // fill sets every field of a message to a value that no other field of it has, down to a depth.

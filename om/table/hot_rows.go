@@ -3,6 +3,8 @@ package table
 import (
 	"strings"
 	"sync"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // hotTables are small tables of which almost every request reads the same few rows: names,
@@ -22,18 +24,29 @@ type hotRows struct {
 
 // hotRow is the content of a row since an index.
 type hotRow struct {
-	value []byte // nil: the row does not exist
-	since uint64
+	value   []byte // nil: the row does not exist
+	since   uint64
+	decoded proto.Message // for Rows.Shared; nil until it is needed
 }
 
 func newHotRows(index uint64) *hotRows { return &hotRows{index: index, rows: make(map[string]hotRow)} }
 
 // get returns the content of a row at an index. ok is false if it is not known.
-func (h *hotRows) get(key []byte, index uint64) (value []byte, ok bool) {
+func (h *hotRows) get(key []byte, index uint64) (row hotRow, ok bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	row, ok := h.rows[string(key)]
-	return row.value, ok && row.since <= index
+	row, ok = h.rows[string(key)]
+	return row, ok && row.since <= index
+}
+
+// share keeps the decoded form of a row at an index, unless the row has changed since.
+func (h *hotRows) share(key []byte, decoded proto.Message, index uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if row, ok := h.rows[string(key)]; ok && row.since <= index {
+		row.decoded = decoded
+		h.rows[string(key)] = row
+	}
 }
 
 // add adds what a transaction has read at an index, unless there was a commit since.
@@ -41,7 +54,7 @@ func (h *hotRows) add(key, value []byte, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if index == h.index {
-		h.put(string(key), hotRow{value, index})
+		h.put(string(key), hotRow{value: value, since: index})
 	}
 }
 
@@ -53,7 +66,7 @@ func (h *hotRows) commit(writes map[string][]byte, index uint64) {
 	h.index = index
 	for key, value := range writes {
 		if isHot(key[0]) {
-			h.put(key, hotRow{value, index})
+			h.put(key, hotRow{value: value, since: index})
 		}
 	}
 }

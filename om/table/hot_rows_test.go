@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestHotRows compares reads of a hot table with iterators, which always read badger, in views of
@@ -20,8 +23,10 @@ func TestHotRows(t *testing.T) {
 			key := []byte{byte('a' + random.IntN(6))}
 			if random.IntN(3) == 0 {
 				Cluster.Delete(tx, key)
+				Containers.Delete(tx, key)
 			} else {
 				Cluster.Put(tx, key, fmt.Append(nil, index))
+				Containers.Put(tx, key, &ompb.ContainerInfo{Id: index})
 			}
 		}
 		checkRows(t, tx)
@@ -45,7 +50,13 @@ func TestHotRows(t *testing.T) {
 	}
 }
 
-// checkRows compares the rows that Get and an iterator return.
+// id returns the number in a row, 0 if there is no row.
+func id(row []byte) uint64 {
+	n, _ := strconv.ParseUint(string(row), 10, 64)
+	return n
+}
+
+// checkRows compares the rows that Get, Shared and an iterator return.
 func checkRows(t *testing.T, tx *Txn) {
 	t.Helper()
 	want := map[byte][]byte{}
@@ -55,6 +66,9 @@ func checkRows(t *testing.T, tx *Txn) {
 	for key := byte('a'); key < 'a'+6; key++ {
 		if got, ok := Cluster.Get(tx, []byte{key}); ok != (want[key] != nil) || !bytes.Equal(got, want[key]) {
 			t.Fatalf("row %c at index %d: %q, want %q", key, tx.Index(), got, want[key])
+		}
+		if got := Containers.Shared(tx, []byte{key}); got.GetId() != id(want[key]) {
+			t.Fatalf("shared row %c at index %d: %v, want the id %s", key, tx.Index(), got, want[key])
 		}
 	}
 	if tx.Err() != nil {

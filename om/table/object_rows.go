@@ -3,10 +3,11 @@ package table
 import (
 	"encoding/binary"
 	"errors"
+	"reflect"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // InlinePieces is how many blocks and parts together fit into a key row. BodyPieces is how many of
@@ -193,43 +194,49 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	t.put(k.rows.key(row), v)
 }
 
-// divide returns the fields that listings decode, and all others that are stored.
+// divide returns the fields that listings decode, and all others that are stored. So a new field is stored by default.
 func divide(info *ompb.KeyInfo) (head, rest *ompb.KeyInfo) {
-	head = &ompb.KeyInfo{
-		Size:         info.Size,
-		Etag:         info.Etag,
-		CreatedNs:    info.CreatedNs,
-		ModifiedNs:   info.ModifiedNs,
-		Owner:        info.Owner,
-		Checksums:    info.Checksums,
-		Replication:  info.Replication,
-		Generation:   info.Generation,
-		Ordinal:      info.Ordinal,
-		VersionId:    info.VersionId,
-		DeleteMarker: info.DeleteMarker,
-		CurrentSince: info.CurrentSince,
-		Writer:       info.Writer,
-	}
-	rest = without(info, head)
+	rest = shallowCopy(info)
 	rest.Key, rest.Latest = "", false // the name of the row has them
-	if class := info.Meta.GetStorageClass(); class != "" {
-		head.Meta = &ompb.KeyMeta{StorageClass: class}
-		rest.Meta = without(info.Meta, head.Meta)
+	head = &ompb.KeyInfo{
+		Size:         take(&rest.Size),
+		Etag:         take(&rest.Etag),
+		CreatedNs:    take(&rest.CreatedNs),
+		ModifiedNs:   take(&rest.ModifiedNs),
+		Owner:        take(&rest.Owner),
+		Checksums:    take(&rest.Checksums),
+		Replication:  take(&rest.Replication),
+		Generation:   take(&rest.Generation),
+		Ordinal:      take(&rest.Ordinal),
+		VersionId:    take(&rest.VersionId),
+		DeleteMarker: take(&rest.DeleteMarker),
+		CurrentSince: take(&rest.CurrentSince),
+		Writer:       take(&rest.Writer),
+	}
+	if info.Meta.GetStorageClass() != "" {
+		rest.Meta = shallowCopy(info.Meta)
+		head.Meta = &ompb.KeyMeta{StorageClass: take(&rest.Meta.StorageClass)}
 	}
 	return head, rest
 }
 
-// without returns a message with the fields of m that are not set in other. It shares lists, maps and
-// inner messages with m.
-func without[M proto.Message](m, other M) M {
-	out := m.ProtoReflect().New()
-	m.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		if !other.ProtoReflect().Has(f) {
-			out.Set(f, v)
+// take returns the value of a field, and clears the field.
+func take[T any](field *T) (value T) {
+	value, *field = *field, value
+	return value
+}
+
+// shallowCopy returns a message with the fields of m. It shares lists, maps and inner messages with m. Protobuf's
+// own reflection would take 2 % of the processor time of a small PUT.
+func shallowCopy[M any](m *M) *M {
+	out := new(M)
+	from, to := reflect.ValueOf(m).Elem(), reflect.ValueOf(out).Elem()
+	for i := range to.NumField() {
+		if field := to.Field(i); field.CanSet() { // the others belong to protobuf
+			field.Set(from.Field(i))
 		}
-		return true
-	})
-	return out.Interface().(M)
+	}
+	return out
 }
 
 func join(h *ompb.KeyInfo, b body, rest *ompb.KeyInfo) ([]byte, error) {

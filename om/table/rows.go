@@ -30,6 +30,23 @@ func (r Rows[M, P]) Get(t *Txn, key []byte) P {
 	return m
 }
 
+// Shared is Get for callers that do not change the row. A row of hotTables is decoded only once, and all
+// transactions get the same message.
+func (r Rows[M, P]) Shared(t *Txn, key []byte) P {
+	name := r.key(key)
+	if _, written := t.writes[string(name)]; written || t.err != nil {
+		return r.Get(t, key)
+	}
+	if row, ok := t.db.hot.get(name, t.index); ok && row.decoded != nil {
+		return row.decoded.(P)
+	}
+	m := r.Get(t, key)
+	if m != nil {
+		t.db.hot.share(name, m, t.index)
+	}
+	return m
+}
+
 // Has reports whether the row exists.
 func (r Rows[M, P]) Has(t *Txn, key []byte) bool { return t.get(r.key(key), nil) }
 

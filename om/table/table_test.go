@@ -11,12 +11,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func small() Options { return Options{Log: zerolog.Nop(), MemTableSize: 1 << 20} }

@@ -185,14 +185,14 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 
 // getHot is get for rows of hotTables that have no buffered write.
 func (t *Txn) getHot(key []byte, f func([]byte) error) bool {
-	value, ok := t.db.hot.get(key, t.index)
+	row, ok := t.db.hot.get(key, t.index)
 	if !ok {
-		if value, ok = t.load(key); !ok {
+		if row.value, ok = t.load(key); !ok {
 			return false
 		}
-		t.db.hot.add(key, value, t.index)
+		t.db.hot.add(key, row.value, t.index)
 	}
-	return t.found(key, value, f)
+	return t.found(key, row.value, f)
 }
 
 // getCached is get for rows without a buffered write in an Update transaction. There is no other

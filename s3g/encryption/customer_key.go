@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"crypto/subtle"
 	"encoding/base64"
+	"net/http"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/client"
@@ -32,6 +33,9 @@ func (c *CustomerKey) Is(md5 string) bool {
 // customerKey reads the three headers of SSE-C, which begin with prefix. It returns nil if there
 // are none. Error codes and messages are AWS's.
 func (k *Service) customerKey(r *request.Request, prefix string) (*CustomerKey, error) {
+	if !hasHeaderWith(r.Header, prefix) { // as in most requests, which need not build the three names
+		return nil, nil
+	}
 	algorithm, key, sum := r.Header.Get(prefix+"Algorithm"), r.Header.Get(prefix+"Key"), r.Header.Get(prefix+"Key-Md5")
 	bad := func(header, value, why string) error {
 		return s3err.Argument(strings.ToLower(prefix)+header, request.Text(value), why)
@@ -66,6 +70,15 @@ func (k *Service) customerKey(r *request.Request, prefix string) (*CustomerKey, 
 		return nil, bad("key-MD5", sum, "The calculated MD5 hash of the key did not match the hash that was provided.")
 	}
 	return c, nil
+}
+
+func hasHeaderWith(h http.Header, prefix string) bool {
+	for name := range h {
+		if strings.HasPrefix(name, prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // ReaderKey returns the customer key that r needs to read o, nil if it needs none. prefix is the
