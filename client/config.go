@@ -2,8 +2,6 @@ package client
 
 import (
 	"time"
-
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 // Config tunes a Client. DefaultConfig has the defaults.
@@ -47,25 +45,4 @@ func DefaultConfig() Config {
 func (c *Config) SetChunkSize(n int64) {
 	c.LargeChunk = int(n / usualUnit * usualUnit)
 	c.ChunkSize = min(c.ChunkSize, c.LargeChunk)
-}
-
-// Validate returns an error if a setting is invalid.
-func (c Config) Validate() error {
-	switch {
-	case c.ChunkSize < usualUnit || c.ChunkSize > 4<<20 || c.ChunkSize%usualUnit != 0:
-		return ozerr.New(ozerr.InvalidArgument, "chunk size %d is not 256 KiB to 4 MiB in steps of 256 KiB",
-			c.ChunkSize)
-	case c.LargeChunk > 4<<20 || c.LargeChunk%usualUnit != 0 || c.LargeTransfers < 0:
-		return ozerr.New(ozerr.InvalidArgument,
-			"large chunks of %d bytes for %d transfers: at most 4 MiB in steps of 256 KiB",
-			c.LargeChunk, c.LargeTransfers)
-	case c.Window < 1:
-		return ozerr.New(ozerr.InvalidArgument, "window %d is below 1", c.Window)
-	case c.LeaseBatch < 1 || c.Attempts < 1:
-		return ozerr.New(ozerr.InvalidArgument, "lease batch %d or attempts %d is below 1", c.LeaseBatch, c.Attempts)
-	case c.WriteTimeout <= 0 || c.StragglerAfter <= 0 || c.ReadTimeout <= 0 || c.HedgeAfter <= 0 || c.OMTimeout <= 0 ||
-		c.Hiccup < 0 || c.AvoidFor < 0:
-		return ozerr.New(ozerr.InvalidArgument, "a time-out is not positive")
-	}
-	return nil
 }
