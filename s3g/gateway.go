@@ -134,7 +134,7 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 	ticket, err := g.admission.Enter(hr)
 	if err != nil {
 		g.metrics.shed.Inc()
-		g.reply(w, r, err)
+		g.sendError(w, r, err)
 		return
 	}
 	g.metrics.inFlight.Inc()
@@ -151,7 +151,7 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 		b.SetUnverified(ticket, false)
 	}
 	if err := g.serve(w, r, new(request.Resource)); err != nil {
-		g.reply(w, r, err)
+		g.sendError(w, r, err)
 	}
 }
 
@@ -236,7 +236,7 @@ func (g *gateway) finish(o *request.Outcome) {
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares
 			g.log.Error().Str("request_id", r.ID).Str("op", r.Operation()).Interface("panic", p).
 				Bytes("stack", debug.Stack()).Msg("panic in a request handler")
-			g.reply(w, r, s3err.InternalError)
+			g.sendError(w, r, s3err.InternalError)
 		}
 	}
 	o.Took = time.Since(r.Start)
@@ -248,9 +248,9 @@ func (g *gateway) finish(o *request.Outcome) {
 	}
 }
 
-// reply sends the error response. If part of another response has been sent already, it breaks
+// sendError sends the error response. If part of another response has been sent already, it breaks
 // the connection instead.
-func (g *gateway) reply(w *frontend.Writer, r *request.Request, err error) {
+func (g *gateway) sendError(w *frontend.Writer, r *request.Request, err error) {
 	r.Record.Failed(err)
 	if w.Status != 0 {
 		w.Abort = true

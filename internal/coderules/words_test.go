@@ -69,7 +69,7 @@ var phrases = []phrase{
 	{[]string{"s3g"}, regexp.MustCompile(`type Lookup\b`), "a cache; a lookup reads an object or a bucket"},
 	{[]string{"om"}, regexp.MustCompile(`(?i)type \w*comparison`), "a check"},
 	{[]string{"datanode"}, regexp.MustCompile(`(?i)[^.]volume`), "a disk; volumes contain buckets"},
-	{[]string{"om", "client", "datanode", "proto", "internal/rpc", "internal/minio", "internal/migrate"},
+	{[]string{"om", "client", "datanode", "s3g", "proto", "internal/rpc", "internal/minio", "internal/migrate"},
 		// "To answer" is the verb.
 		regexp.MustCompile(`(?m)[rR]epl(y\b|ies)|[a-z]Answers?\b|\banswers? (:?=|struct)|` +
 			`//.*\b([Aa]n|[Tt]he|its|their|in|no|first|stored) answers?\b`), "a response"},

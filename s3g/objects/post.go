@@ -55,7 +55,7 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 	if err != nil {
 		return err
 	}
-	return s.answerForm(w, r, f, o)
+	return s.respondToForm(w, r, f, o)
 }
 
 func formKey(f *form.Form) (string, error) {
@@ -142,9 +142,9 @@ func formTags(doc string) (string, error) {
 	return strings.Join(pairs, "&"), nil
 }
 
-// answerForm sends the response that the form specifies: a redirect or a status. Only 201 has a
+// respondToForm sends the response that the form specifies: a redirect or a status. Only 201 has a
 // document.
-func (s *Service) answerForm(w http.ResponseWriter, r *request.Request, f *form.Form, o client.Object) error {
+func (s *Service) respondToForm(w http.ResponseWriter, r *request.Request, f *form.Form, o client.Object) error {
 	h := w.Header()
 	if to := formRedirect(r, f, o); to != "" {
 		h["Location"] = []string{to}
