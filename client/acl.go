@@ -6,7 +6,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// PublicAccessBlock has AWS's four switches.
+// PublicAccessBlock holds AWS's four switches.
 type PublicAccessBlock struct {
 	BlockPublicACLs, IgnorePublicACLs, BlockPublicPolicy, RestrictPublicBuckets bool
 }

@@ -60,12 +60,12 @@ func (c *Client) CloseContainer(ctx context.Context, id uint64) error {
 }
 
 // MissingObject is a version of an object that cannot be read as a whole: no reachable
-// datanode has one of its blocks.
+// datanode holds one of its blocks.
 type MissingObject struct {
 	Volume, Bucket, Key string // the volume is s3v for all buckets that S3 clients can use
 	VersionID           string // "" for the null version
 	Size                uint64
-	// Nodes are datanodes that may have the block, and are down or have a failed disk. The
+	// Nodes are datanodes that may hold the block, and are down or have a failed disk. The
 	// block is lost if there are none.
 	Nodes []string
 }

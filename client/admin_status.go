@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ClusterStatus has the problems of the cluster, and its used and free space.
+// ClusterStatus contains the problems of the cluster, and its used and free space.
 type ClusterStatus struct {
 	Problems []Problem // the worst first; empty if everything is fine
 

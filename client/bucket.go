@@ -34,7 +34,7 @@ type Bucket struct {
 	PublicAccessBlock *PublicAccessBlock
 	ACL               *ACL // nil: private
 	Encryption        *DefaultEncryption
-	// Documents has the raft index of the last change of each document of the bucket.
+	// Documents holds the raft index of the last change of each document of the bucket.
 	Documents map[string]uint64
 	Usage     Usage    // only from GetBucket and ListBuckets
 	History   *History // likewise; nil if om keeps none

@@ -82,12 +82,12 @@ const (
 
 // chunkSize decides how large the next chunk of a transfer is. Each chunk ends with a wait for a
 // datanode, or for all replicas, so large ones are faster. But they need more memory, so only
-// Config.LargeTransfers have them at the same time.
+// Config.LargeTransfers hold them at the same time.
 type chunkSize struct {
 	pool  *chunkPool
 	done  int  // bytes transferred
 	slow  bool // the body is slow, so large chunks would not help
-	large bool // has a place in pool.transfers
+	large bool // holds a place in pool.transfers
 }
 
 // next returns the size of the next chunk after one of n bytes.

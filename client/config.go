@@ -4,11 +4,11 @@ import (
 	"time"
 )
 
-// Config tunes a Client. DefaultConfig has the defaults.
+// Config tunes a Client. DefaultConfig returns the defaults.
 type Config struct {
 	LocalOM   bool // om is in the same process, so no request is sent twice
 	ChunkSize int  // bytes in one write or read call; 256 KiB to 4 MiB, whole checksum units of 256 KiB
-	// The same for a large object, from its 9th chunk on; below ChunkSize: all chunks have ChunkSize.
+	// The same for a large object, from its 9th chunk on; below ChunkSize: all chunks use ChunkSize.
 	LargeChunk     int
 	LargeTransfers int           // objects that are written or read with large chunks at the same time
 	Window         int           // chunks read ahead, of a body or of an object

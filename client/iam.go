@@ -21,7 +21,7 @@ type IAMDocument struct {
 	Name    string // kind/name, such as user/alice
 	Content []byte // empty in a change: deletes the document
 	Version uint64
-	Keys    []AccessKey // of a user, besides the one that has the user's name
+	Keys    []AccessKey // of a user, besides the one named after the user
 }
 
 // AccessKey is a key of a user. Secret is set for new keys only.
@@ -38,7 +38,7 @@ type IAMChanges struct {
 	Recovery  uint64 // if it has changed, read everything again
 	Complete  bool   // Documents are all that exist
 	Deleted   []string
-	Documents []IAMDocument // new content; has priority over Deleted
+	Documents []IAMDocument // new content; takes priority over Deleted
 }
 
 // IAM returns the documents that have changed since the version after, or all for 0.

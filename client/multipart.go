@@ -130,7 +130,7 @@ func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) 
 }
 
 // PutPart stores body as a part of an upload, and replaces an earlier part with the same number.
-// It has the same guarantees and errors as PutObject. Of o it uses only Storage, ExpectedOwner,
+// It gives the same guarantees and errors as PutObject. From o it uses only Storage, ExpectedOwner,
 // Encryption and Finish.
 func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io.Reader, o PutOptions) (Part, error) {
 	kind, err := c.kindOf(ctx, ref.BucketRef, o)

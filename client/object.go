@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Digests has the properties of a body that are known only after its last byte.
+// Digests holds the properties of a body that are known only after its last byte.
 type Digests struct {
 	ETag      string
 	Checksums []Checksum
@@ -153,7 +153,7 @@ type DeleteResult struct {
 }
 
 // DeleteObjects deletes up to 1000 keys. om does this in one step, or in several if the keys are
-// large. The results have the order of keys. An error means that no key was deleted, or that the
+// large. The results are in the same order as keys. An error means that no key was deleted, or that the
 // outcome is unknown for all of them. The failure of a single key is in its result.
 func (c *Client) DeleteObjects(ctx context.Context, ref BucketRef, keys []DeleteKey,
 	expectedOwner string) ([]DeleteResult, error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ObjectLock means that versions can be locked. It has the default retention of new ones.
+// ObjectLock means that versions can be locked. It holds the default retention for new ones.
 type ObjectLock struct {
 	Mode        string // GOVERNANCE, COMPLIANCE; "": no default
 	Days, Years int    // one of them, with a mode

@@ -34,7 +34,7 @@ type Checksum struct {
 	Type      string // FULL_OBJECT or COMPOSITE
 }
 
-// ObjectInfo has the properties of an object in a listing. It is small, because a page has a
+// ObjectInfo holds the properties of an object in a listing. It is small, because a page has a
 // thousand objects.
 type ObjectInfo struct {
 	Key               string

@@ -24,7 +24,7 @@ type UsageScope struct {
 	Volume, User string
 }
 
-// QuotaChange has the limits to set. nil leaves a limit as it is, 0 removes it.
+// QuotaChange holds the limits to set. nil leaves a limit as it is, 0 removes it.
 type QuotaChange struct{ Bytes, Objects *uint64 }
 
 // Usage returns the usage of a bucket, a volume or a user.

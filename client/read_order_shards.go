@@ -1,5 +1,5 @@
 // Reads from encoded containers. Every datanode with a shard answers for every block. But only the home, whose
-// shard has the bytes, does so from its own disk. The others ask the home, or calculate the bytes from k shards.
+// shard holds the bytes, does so from its own disk. The others ask the home, or calculate the bytes from k shards.
 
 package client
 
@@ -15,7 +15,7 @@ import (
 // encoded reports whether the piece is in an encoded container.
 func (p *piece) encoded() bool { return len(p.replicas.GetFirstBlocks()) > 0 }
 
-// home returns the datanode whose shard has the first bytes of p, nil if that is unknown or the container has
+// home returns the datanode whose shard holds the first bytes of p, nil if that is unknown or the container has
 // replicas. om says where a block begins, and each response where it continues.
 func (f *fetcher) home(p piece) *commonpb.Node {
 	first, nodes := p.replicas.GetFirstBlocks(), p.replicas.GetNodes()

@@ -15,7 +15,7 @@ import (
 // it, and a second request follows if necessary.
 const usualUnit = 256 << 10
 
-// unitList has the checksums of all units of a block. They were verified against the block's
+// unitList holds the checksums of all units of a block. They were verified against the block's
 // CRC32C in om.
 type unitList struct {
 	unit uint64

@@ -87,13 +87,13 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 
 // Restored is the result of Restore.
 type Restored struct {
-	// Errs has the result of each step that was tried: nil, ozerr.PreconditionFailed if the key has changed since
+	// Errs holds the result of each step that was tried: nil, ozerr.PreconditionFailed if the key has changed since
 	// the plan, ozerr.QuotaExceeded, or ozerr.HistoryExpired.
 	Errs   []error
 	Before Moment // an undo to this moment brings back what the steps have replaced
 }
 
-// Restore carries out up to 1000 steps of a plan, in order. After an error, the result has the steps that were
+// Restore carries out up to 1000 steps of a plan, in order. After an error, the result contains the steps that were
 // carried out before it.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
 	var done Restored

@@ -17,7 +17,7 @@ type ReplicaCheck struct {
 
 // VerifyReplicas reads every replica of an object and compares it with the checksums. Bad replicas are reported
 // to om, which replaces them. The object must come from GetObject. A block of an encoded container is read through
-// each datanode that has a shard. This does not read the parity, which the datanodes verify regularly.
+// each datanode that holds a shard. This does not read the parity, which the datanodes verify regularly.
 func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, error) {
 	var all []ReplicaCheck
 	for _, b := range o.blocks.blocks {

@@ -81,7 +81,7 @@ type writer struct {
 	cur    *openBlock        // nil: the next byte begins a new block
 }
 
-// openBlock is a block that is being written. Each of replicas has its first off bytes, with
+// openBlock is a block that is being written. Each of replicas holds its first off bytes, with
 // checksum crc.
 type openBlock struct {
 	lease

@@ -73,7 +73,7 @@ func (w *writer) place(ch *chunk, rest []byte) (int, error) {
 }
 
 // interrupt commits the block with its current length, so that the next byte goes to another block.
-// The client no longer has the bytes of this one. So if too few replicas can commit it, the whole
+// The client no longer holds the bytes of this one. So if too few replicas can commit it, the whole
 // write fails.
 func (w *writer) interrupt() error {
 	b := w.cur
@@ -106,7 +106,7 @@ func (w *writer) interrupt() error {
 }
 
 // refused reports whether a replica accepts no new blocks. The order to close a container
-// reaches its replicas at different times. While the client still has all bytes of the block, it
+// reaches its replicas at different times. While the client still holds all bytes of the block, it
 // can write them to another container, on all replicas. The bytes that some replicas have
 // accepted stay unused.
 func refused(lost []replicaError) bool {

@@ -13,7 +13,7 @@ import (
 const maxUnused = 10_000
 
 // unused collects blocks that no object will own. Only one request to om runs at a time. The
-// next one has all blocks that were added in the meantime, because many writers may be refused
+// next one contains all blocks that were added in the meantime, because many writers may be refused
 // at once.
 type unused struct {
 	mu      sync.Mutex

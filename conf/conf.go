@@ -26,7 +26,7 @@ import (
 // SourceDefault is the source of a key that is not set.
 const SourceDefault = "default"
 
-// Config has the effective values. It may be read concurrently, but not while Set is called.
+// Config holds the effective values. It may be read concurrently, but not while Set is called.
 type Config struct {
 	set      map[string]setting // by canonical name; includes unknown names
 	env      map[string]string  // for ${env.NAME}

@@ -13,7 +13,7 @@ const redacted = "******"
 // secretName matches the names of secrets. Their values are not shown, even if the key is unknown.
 var secretName = regexp.MustCompile(`(?i)(secret|password|passwd|token|credential|private.?key)$`)
 
-// urlSecret matches the parts of a URL that may have a secret: user and password, and the query.
+// urlSecret matches the parts of a URL that may contain a secret: user and password, and the query.
 var urlSecret = regexp.MustCompile(`://\S*@|\?\S+`)
 
 // Setting is a key with its effective value, for display.

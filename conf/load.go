@@ -21,7 +21,7 @@ type Options struct {
 	// File is --conf: a configuration file or a directory with ozone-site.xml. It must exist. If File
 	// is empty, it is OZONE_CONF_DIR from Environ, which need not contain the file.
 	File string
-	// Defines has the "key=value" arguments of -D.
+	// Defines holds the "key=value" arguments of -D.
 	Defines []string
 	// Environ is the environment in the form of os.Environ. nil means an empty one.
 	Environ []string

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// OM has the addresses of one om of the cluster.
+// OM holds the addresses of one om of the cluster.
 type OM struct {
 	ID      string // ozone.om.node.id of that om
 	Address string // host:port for RPC

@@ -16,7 +16,7 @@ type Property struct {
 	Name, Value string
 }
 
-// xmlProperty has both forms that Hadoop accepts: elements and attributes.
+// xmlProperty covers both forms that Hadoop accepts: elements and attributes.
 type xmlProperty struct {
 	Name      *string `xml:"name"`
 	Value     *string `xml:"value"`

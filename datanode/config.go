@@ -18,7 +18,7 @@ import (
 )
 
 // Config is the configuration of a datanode. conf/settings.go describes the settings that have a key,
-// and has their defaults.
+// and holds their defaults.
 type Config struct {
 	Dirs []string `conf:"hdds.datanode.dir"`
 	// Address is where the data service listens, host:port. Port 0 picks a free port. With an

@@ -55,7 +55,7 @@ func (o *orders) encode(ctx context.Context, generation uint64, what *dnpb.Encod
 	return err
 }
 
-// encodeSource has the blocks of a container that is encoded: in a replica, or in the shards of an earlier
+// encodeSource holds the blocks of a container that is encoded: in a replica, or in the shards of an earlier
 // encoding.
 type encodeSource struct {
 	s      *Server

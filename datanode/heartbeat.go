@@ -180,7 +180,7 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	return response.GetWantFullReport(), nil
 }
 
-// newHeartbeat returns the next heartbeat, and the clock up to which it has all changes. An om of another cluster
+// newHeartbeat returns the next heartbeat, and the clock up to which it contains all changes. An om of another cluster
 // gets no reports.
 func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat, uint64) {
 	since := l.since

@@ -73,7 +73,7 @@ func (s *Server) recordCluster(cluster string) (ours string, j *joining) {
 
 // joining is a recording of the cluster in the background.
 type joining struct {
-	done  chan struct{} // closed when one directory has the id, or all have failed
+	done  chan struct{} // closed when one directory holds the id, or all have failed
 	err   error         // set if all have failed
 	ended chan struct{} // closed when all writes have ended
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// omStateFile in a data directory has an omState.
+	// omStateFile in a data directory holds an omState.
 	omStateFile = "om-state"
 	// omStateInterval is the time between two writes of the file.
 	omStateInterval = 10 * time.Second

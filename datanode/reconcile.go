@@ -205,7 +205,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	return r.repair.Delete(ctx, freed)
 }
 
-// reconcileBlock makes sure that the replica has one block that om lists.
+// reconcileBlock makes sure that the replica holds one block that om lists.
 func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, here, verify bool) error {
 	mayReturn := false
 	if here = here && w.is(own); here {

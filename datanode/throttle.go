@@ -48,7 +48,7 @@ const (
 
 // paced returns the throttle for encoding or rebuilding one container. Besides the limit for all copies, it
 // pauses after each step during which this datanode or one with a shard has served a client; others is
-// Group.Served. So the work has its full speed while there are few requests.
+// Group.Served. So the work runs at full speed while there are few requests.
 func (o *orders) paced(others func() uint64) erasure.Throttle {
 	served := func() uint64 { return o.s.Served() + others() }
 	began, requests := time.Now(), served()

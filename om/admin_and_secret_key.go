@@ -17,7 +17,7 @@ import (
 // secretKeyName is the name of the file with the secret key, which encrypts S3 secrets, in the metadata directory.
 const secretKeyName = "secret.key"
 
-// newKeyFiles has the paths of the key files that this process has created, "" if they existed.
+// newKeyFiles holds the paths of the key files that this process has created, "" if they existed.
 type newKeyFiles struct{ admin, secret string }
 
 // openKeyFiles reads or creates the admin key and the secret key of secure mode.

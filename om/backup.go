@@ -21,7 +21,7 @@ const backupDir = "backup"
 const backupHolders = 3
 
 // getBackup answers GetBackup. Followers answer it too, to take load off the leader. They wait for
-// the changes up to GetBackup.at_least, so a backup has everything acknowledged before the call.
+// the changes up to GetBackup.at_least, so a backup contains everything acknowledged before the call.
 func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Response, error) {
 	if err := s.node.WaitApplied(ctx, req.AtLeast); err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "%s lags behind the leader", s.cfg.ID)

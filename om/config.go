@@ -21,7 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Config of an om server. conf/settings.go describes the settings, and has their
+// Config of an om server. conf/settings.go describes the settings, and holds their
 // defaults. An empty address means no listener.
 type Config struct {
 	ID          string `conf:"ozone.om.node.id"`

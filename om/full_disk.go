@@ -24,7 +24,7 @@ const (
 	minInodes = 16
 )
 
-// space has the free space of the disk with om's state. If it is below the reserve, om refuses requests
+// space tracks the free space of the disk with om's state. If it is below the reserve, om refuses requests
 // that make the state grow. The reserve is for the log, and for requests that make the state smaller.
 // If the disk is completely full, the process ends.
 type space struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// metrics has the metrics of one server. They have their own registry, because a process may run
+// metrics holds the metrics of one server. They have their own registry, because a process may run
 // several servers.
 type metrics struct {
 	registry    *prometheus.Registry

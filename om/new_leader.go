@@ -19,8 +19,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// leaderState has what a leader keeps in memory for one term. In each term, the leader builds it from
-// the tables, so it has nothing of an earlier term.
+// leaderState holds what a leader keeps in memory for one term. In each term, the leader builds it from
+// the tables, so it contains nothing from an earlier term.
 type leaderState struct {
 	term      uint64
 	clusterID string

@@ -166,7 +166,7 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	return resp, err
 }
 
-// read answers from the tables, which then have every change acknowledged before the call.
+// read answers from the tables, which then contain every change acknowledged before the call.
 func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Response, err error) {
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, err

@@ -53,7 +53,7 @@ func (s *Server) webHandler() http.Handler {
 	})
 }
 
-// page has the data for the template. It is this om's own view, so on a follower it may be slightly out
+// page holds the data for the template. It is this om's own view, so on a follower it may be slightly out
 // of date.
 type page struct {
 	ID, ClusterID, Version string

@@ -28,7 +28,7 @@ import (
 // Store is the store behind the gateway.
 type Store = storage.Store
 
-// Config has the settings of a gateway. DefaultConfig has the defaults.
+// Config holds the settings of a gateway. DefaultConfig returns the defaults.
 type Config struct {
 	frontend.Config
 

@@ -51,7 +51,7 @@ type gateway struct {
 
 	rows      []row
 	selectors map[string]bool
-	unaudited map[string]bool // operations that the audit log has only if there was a decision
+	unaudited map[string]bool // operations that the audit log records only if there was a decision
 	router    *router
 	endpoints []request.Endpoint
 	outcomes  []func(*request.Outcome) // called after each response

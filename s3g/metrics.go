@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// metrics has the metrics of a gateway. Those of each operation are created at the start.
+// metrics holds the metrics of a gateway. Those of each operation are created at the start.
 type metrics struct {
 	requests   *prometheus.CounterVec
 	seconds    *prometheus.HistogramVec
@@ -21,7 +21,7 @@ type metrics struct {
 	registry   *prometheus.Registry
 }
 
-// opMetrics has the metrics of one operation.
+// opMetrics holds the metrics of one operation.
 type opMetrics struct {
 	byStatus [6]prometheus.Counter // 2xx at 2; 0: the connection was broken
 	seconds  prometheus.Observer

@@ -16,14 +16,14 @@ import (
 )
 
 // optional are the parts of the gateway that the operations of S3 do not know. This file joins them to the gateway,
-// and routes.go has their rows.
+// and routes.go contains their rows.
 type optional struct {
 	minIO      *admin.Service
 	websites   *website.Service
 	accessLogs *accesslog.Service
 }
 
-// withOptionalObjects returns a store that also has Veeam's documents and the objects that an import has not copied
+// withOptionalObjects returns a store that also serves Veeam's documents and the objects that an import has not copied
 // yet, and in which imported versions keep their dates and ids.
 func withOptionalObjects(store storage.Store, cfg *Config) storage.Store {
 	if cfg.Source != nil {

@@ -47,7 +47,7 @@ type row struct {
 // later is for operations whose handler identifies the caller.
 func later(*request.Request) error { return nil }
 
-// Query parameters of operations that have many of them, or that several operations have in common.
+// Query parameters of operations that have many of them, or that several operations share.
 var (
 	// Both versions of ListObjects ignore the parameters of the other one, as on AWS. minio-go
 	// adds metadata for MinIO.

@@ -40,7 +40,7 @@ type Server struct {
 	admin    *daemon.HTTP // nil without an address
 	cancel   context.CancelFunc
 	found    []client.Problem // by the last call of reportProblems; only watch uses it
-	reported bool             // om has problems of this gateway; only watch uses it
+	reported bool             // om lists problems of this gateway; only watch uses it
 	watcher  sync.WaitGroup
 }
 

@@ -23,7 +23,7 @@ func (n *Node) WriteShard(ctx context.Context, req *dnpb.WriteShardRequest, data
 	return nil
 }
 
-// ReadShard fills buf, which has the length that req asks for, from the file of a shard: see dnpb.ReadShardRequest.
+// ReadShard fills buf, whose length matches req, from the file of a shard: see dnpb.ReadShardRequest.
 func (n *Node) ReadShard(ctx context.Context, req *dnpb.ReadShardRequest, buf []byte) error {
 	ctx, cancel := n.deadline(ctx)
 	defer cancel()

@@ -1,7 +1,7 @@
 // Package snapshotpath shows the past of a bucket as folders: .snapshot/NAME/ for a snapshot, and
 // .snapshot/TIME/ for a time in the format of RFC 3339.
 //
-// These are valid keys in S3, and stored objects are never hidden. So a folder that has objects or versions of
+// These are valid keys in S3, and stored objects are never hidden. So a folder that contains objects or versions of
 // its own is an ordinary folder.
 package snapshotpath
 
@@ -17,7 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// Root is the folder that has the folders of the past.
+// Root is the folder that contains the folders of the past.
 const Root = ".snapshot/"
 
 // Store is the part of *client.Client that paths need.

@@ -1,5 +1,5 @@
 // Package erasure encodes containers as shards on several datanodes, reads them, and rebuilds lost shards.
-// Package shardfile specifies the file of a shard, and package store keeps it. DESIGN.md has the promises.
+// Package shardfile specifies the file of a shard, and package store keeps it. DESIGN.md lists the promises.
 //
 // The code is the default of github.com/klauspost/reedsolomon: systematic Reed-Solomon over GF(2^8), from a
 // Vandermonde matrix. Stored shards depend on it, so it must never change.
@@ -38,7 +38,7 @@ const (
 type Peer interface {
 	// WriteShard writes to the file of a new shard: see dnpb.WriteShardRequest.
 	WriteShard(ctx context.Context, req *dnpb.WriteShardRequest, data []byte) error
-	// ReadShard fills buf, which has the length that req asks for: see dnpb.ReadShardRequest.
+	// ReadShard fills buf, whose length matches req: see dnpb.ReadShardRequest.
 	ReadShard(ctx context.Context, req *dnpb.ReadShardRequest, buf []byte) error
 	// Served returns a number that changes while the datanode serves clients. It does not call the datanode.
 	Served() uint64
@@ -54,7 +54,7 @@ type Cluster interface {
 	Token(container uint64, write bool) []byte
 }
 
-// Coder has what all encoded containers of a datanode share. It is safe for concurrent use.
+// Coder holds what all encoded containers of a datanode share. It is safe for concurrent use.
 type Coder struct {
 	cluster Cluster
 	memory  *semaphore.Weighted
@@ -84,7 +84,7 @@ type Group struct {
 	nodes                 []*commonpb.Node
 }
 
-// Group returns the shards of a container. nodes[i] has shard i, and no id if that is unknown. The error is
+// Group returns the shards of a container. nodes[i] holds shard i; its id is empty if unknown. The error is
 // InvalidArgument if they do not match the encoding.
 func (c *Coder) Group(container uint64, e *commonpb.Encoding, nodes []*commonpb.Node) (*Group, error) {
 	k, m := int(e.GetData()), int(e.GetParity())

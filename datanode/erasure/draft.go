@@ -38,7 +38,7 @@ func (w *draft) append(ctx context.Context, data []byte) error {
 	return nil
 }
 
-// appendStep appends at most a step, whose units have the checksums sums. The receiver verifies it against them.
+// appendStep appends at most a step, with the checksums of its units in sums. The receiver verifies it against them.
 func (w *draft) appendStep(ctx context.Context, data []byte, sums []uint32) error {
 	req := &dnpb.WriteShardRequest{
 		Offset: shardfile.HeaderSize + w.written, Size: w.size, Crc32C: crc32c.Whole(sums, unit, int64(len(data))),

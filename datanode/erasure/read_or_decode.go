@@ -24,7 +24,7 @@ const (
 	ForUpkeep = Patience(5 * time.Second)
 )
 
-// fetch gets one range of a shard, of at most one step: from the datanode that has it, or else calculated from
+// fetch gets one range of a shard, of at most one step: from the datanode that holds it, or else calculated from
 // the same range of k other shards.
 type fetch struct {
 	*Group

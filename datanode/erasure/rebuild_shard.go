@@ -94,7 +94,7 @@ func (g *Group) readChecked(ctx context.Context, number int, buf []byte, off uin
 	return nil
 }
 
-// metadata is what the file of a shard has besides the shard's bytes.
+// metadata is what the file of a shard contains besides the shard's bytes.
 type metadata struct {
 	header shardfile.Header
 	bytes  []byte

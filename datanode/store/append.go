@@ -114,7 +114,7 @@ func (c *container) logEnd() int64 {
 	return c.end
 }
 
-// appendMark appends a record with the durable length of the log, unless the log has such a
+// appendMark appends a record with the durable length of the log, unless the log contains such a
 // record already. It separates damage, which is below the mark, from a write that a crash
 // interrupted. The caller holds appendLock.
 func (c *container) appendMark() error {

@@ -19,7 +19,7 @@ type Compaction struct {
 	Ratio float64 `conf:"mini.datanode.compact.dead.ratio"`
 }
 
-// worthCompacting reports whether the container is closed, healthy, and has enough dead
+// worthCompacting reports whether the container is closed, healthy, and holds enough dead
 // bytes.
 func (c *container) worthCompacting(rule Compaction) bool {
 	c.mu.RLock()
@@ -48,7 +48,7 @@ func (c *container) liveSize() int64 {
 	return n
 }
 
-// Compact rewrites the containers of a disk that have enough dead bytes, one at a time. It
+// Compact rewrites the containers of a disk that hold enough dead bytes, one at a time. It
 // returns how many bytes of the disk it freed. throttle is called before bytes are copied. A
 // container with a bad block is left unchanged, and the block is reported.
 func (s *Set) Compact(ctx context.Context, dir string, rule Compaction,

@@ -19,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// Options of a Set. DefaultOptions has the defaults.
+// Options of a Set. DefaultOptions returns the defaults.
 type Options struct {
 	// MinFree is how many bytes of each disk blocks may not use, so that deletions and
 	// checkpoints always have room. It is at most a tenth of the disk.

@@ -177,7 +177,7 @@ func (c *container) blockNotFound(local uint64) error {
 }
 
 // readManifest returns where a block's bytes are, and their checksums. For a block of one
-// unit the row has all of that, and the disk is not read.
+// unit the row holds all of that, and the disk is not read.
 func (c *container) readManifest(file io.ReaderAt, r row) (format.Manifest, error) {
 	if r.whole() && r.length <= format.Unit {
 		m := format.Manifest{Length: uint64(r.length), CRC: r.crc}
@@ -198,7 +198,7 @@ func (c *container) readManifest(file io.ReaderAt, r row) (format.Manifest, erro
 	return m, err
 }
 
-// maxManifests is of how many large blocks a disk remembers the manifest, which has 7 KiB for 256 MiB.
+// maxManifests is how many manifests of large blocks a disk remembers. A manifest takes 7 KiB for 256 MiB.
 const maxManifests = 256
 
 // manifestKey names a block in a log or in the file of a shard.

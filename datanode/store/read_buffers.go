@@ -71,7 +71,7 @@ func (b *buffer) release() {
 	}
 }
 
-// orMemory is like get, but returns the caller's memory if that has n bytes.
+// orMemory is like get, but returns the caller's memory if that holds n bytes.
 func (b *buffers) orMemory(ctx context.Context, mem []byte, n int) (*buffer, error) {
 	if len(mem) >= n {
 		return &buffer{bytes: mem}, nil

@@ -8,7 +8,7 @@ import (
 )
 
 // Reports describes the containers that changed after since, which is an earlier now, or 0. full
-// reports whether out has all containers, as after a removal.
+// reports whether out contains all containers, as after a removal.
 func (s *Set) Reports(since uint64) (out []*dnpb.ContainerReport, now uint64, full bool) {
 	now = s.clock.Load() // read first, so that concurrent changes are reported again
 	s.mu.RLock()

@@ -140,7 +140,7 @@ func (sh *Shard) Lacks(local uint64) bool {
 	return err != nil && sh.index != nil
 }
 
-// Undelete removes the mark of a deleted block. It returns false if the index does not have the block.
+// Undelete removes the mark of a deleted block. It returns false if the index does not contain the block.
 func (sh *Shard) Undelete(local uint64) bool {
 	if sh.index == nil {
 		return false

@@ -81,7 +81,7 @@ func (s *Set) restoreSpares() {
 }
 
 // RemoveSpares removes the spare logs of a container. Call it when a repair has shown that
-// the replica has every block that om lists.
+// the replica holds every block that om lists.
 func (s *Set) RemoveSpares(id uint64) error {
 	s.mu.Lock()
 	disks := s.spares[id]

@@ -1,6 +1,6 @@
 // Package vfs defines the file system interface through which the datanode uses its disks.
 //
-// Disk is the operating system's file system. Package vfstest has one in memory and one with
+// Disk is the operating system's file system. Package vfstest provides one in memory and one with
 // faults. The same tests run on all of them.
 //
 // Callers rely on these rules:
@@ -113,7 +113,7 @@ func MkdirSynced(fsys FS, dir string) error {
 	return nil
 }
 
-// WriteFile atomically replaces the content of the file name: after a crash the file has either
+// WriteFile atomically replaces the content of the file name: after a crash the file contains either
 // the old or the new content. When WriteFile returns nil, the new content is durable. It uses
 // the temporary file name+".tmp".
 func WriteFile(fsys FS, name string, data []byte) error {

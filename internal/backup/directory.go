@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// File is a backup in a directory. Without a valid header, it has only the path.
+// File is a backup in a directory. Without a valid header, it holds only the path.
 type File struct {
 	Path string
 	Header

@@ -29,7 +29,7 @@ type Source interface {
 }
 
 // Sources returns the oms that can serve a backup, followers first, to reduce the load of the
-// leader. A backup that includes the raft index atLeast has everything that was acknowledged
+// leader. A backup that includes the raft index atLeast contains everything that was acknowledged
 // before the call. led is false if no leader answers. Then there is no such guarantee.
 func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint64, led bool) {
 	var leader, followers []S

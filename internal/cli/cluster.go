@@ -85,7 +85,7 @@ type History interface {
 		f func(client.Difference) error) error
 }
 
-// Cluster has every method of *client.Client that a command needs.
+// Cluster lists every method of *client.Client that a command needs.
 type Cluster interface {
 	CreateVolume(ctx context.Context, name, owner string) error
 	DeleteVolume(ctx context.Context, name string) error

@@ -18,7 +18,7 @@ type List struct {
 // NewList returns an empty list that is printed to w.
 func NewList(w io.Writer, asJSON bool) *List { return &List{w: w, asJSON: asJSON} }
 
-// Add prints one item, which has the forms v in JSON and text.
+// Add prints one item: v in JSON mode, otherwise text.
 func (l *List) Add(v any, text string) error {
 	l.count++
 	if !l.asJSON {
@@ -61,7 +61,7 @@ func PrintList[T any](w io.Writer, asJSON bool, items []T, show func(T) (v any, 
 	return list.Close()
 }
 
-// Limit has the flags that limit the length of a listing.
+// Limit holds the flags that limit the length of a listing.
 type Limit struct {
 	length          int
 	all             bool

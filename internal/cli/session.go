@@ -1,4 +1,4 @@
-// Package cli has what the command groups of ozone share: the session with its global
+// Package cli provides what the command groups of ozone share: the session with its global
 // flags and its connection to the store, URIs, output, confirmation, completion, and exit
 // codes. Each group is a package below this one; root joins them.
 package cli
@@ -27,7 +27,7 @@ type Environment struct {
 	Vars     []string  // as os.Environ
 	Home     string    // the user's home directory, "" if unknown
 	User     string    // the name under which commands call the store
-	// Running has the folders where the stores of this machine announce themselves, see discovery.Dirs.
+	// Running lists the folders where the stores of this machine announce themselves, see discovery.Dirs.
 	Running []string
 	// Connect opens a connection to one of the oms and returns it with the function that
 	// closes it. It fails within seconds if no om answers. key is the admin key, nil for

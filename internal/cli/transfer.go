@@ -27,7 +27,7 @@ func PutKey(ctx context.Context, c Keys, ref client.KeyRef, body io.Reader, o cl
 
 // ReadKey writes n bytes of an object to w, from offset off on. n -1 is everything.
 func ReadKey(ctx context.Context, c Keys, object client.Object, off, n int64, w io.Writer) error {
-	if e := object.Encryption; e != nil { // only gateways have the encryption keys
+	if e := object.Encryption; e != nil { // only gateways hold the encryption keys
 		return ozerr.New(ozerr.NotSupported, "%s is encrypted (%s): read it through S3", object.Key, e.Kind)
 	}
 	r := c.ReadObject(ctx, object, off, n)

@@ -9,8 +9,8 @@ import (
 )
 
 // AddUnsupported adds hidden commands that fail with advice, whatever their arguments are. They are
-// commands of Ozone or MinIO that do not exist here, such as "admin pipeline". The advice has the
-// command to use instead in quotation marks.
+// commands of Ozone or MinIO that do not exist here, such as "admin pipeline". The advice names the command to use
+// instead, in quotation marks.
 func AddUnsupported(root *cobra.Command, advice map[string]string) {
 	for command, use := range advice {
 		group, name := root, command

@@ -19,7 +19,7 @@ func New() hash.Hash32 { return crc32.New(castagnoli) }
 // Sum returns the checksum of p.
 func Sum(p []byte) uint32 { return crc32.Checksum(p, castagnoli) }
 
-// Update returns the checksum of the data that has the checksum crc, followed by p.
+// Update returns the checksum of the data whose checksum is crc, followed by p.
 func Update(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
 // Combine returns the checksum of A followed by B from a, the checksum of A, b, the checksum

@@ -17,7 +17,7 @@ type DebugOptions struct {
 	// Ready returns nil if the server is ready, else the reason. It is called for each /readyz
 	// and must not block. nil: the server is always ready.
 	Ready func() error
-	// Registry has the metrics of the server. Those of the Go runtime and of the process are
+	// Registry holds the metrics of the server. Those of the Go runtime and of the process are
 	// added. nil: only these.
 	Registry *prometheus.Registry
 	// Conf writes the effective configuration as XML. nil: no /conf.

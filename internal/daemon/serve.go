@@ -53,7 +53,7 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 
 // finish returns the error of f, or another one if f takes longer than limit after ctx is done. A
 // server with a full disk or without file descriptors retries its writes forever. No acknowledged
-// data is lost, because the log has it.
+// data is lost, because the log holds it.
 func finish(ctx context.Context, limit time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

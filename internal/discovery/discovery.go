@@ -16,7 +16,7 @@ import (
 // Store is a running store.
 type Store struct {
 	OM string `json:"om"` // its address, as host:port
-	// Settings has further settings that lead to its oms, if there are several.
+	// Settings holds further settings that lead to its oms, if there are several.
 	Settings map[string]string `json:"settings,omitempty"`
 	AdminKey string            `json:"adminKey,omitempty"` // path of its admin key; "" in open mode
 	Data     string            `json:"data"`               // its data folder

@@ -1,4 +1,4 @@
-// Command lint has the checks of go vet and staticcheck in one program: `make lint` reads all
+// Command lint combines the checks of go vet and staticcheck in one program: `make lint` reads all
 // packages and their dependencies once instead of twice. Its flags are those of staticcheck. It is a
 // module of its own, so that nothing else depends on these tools.
 package main

@@ -17,7 +17,7 @@
 //	DIR/datanode-1/    a datanode's containers, as hdds.datanode.dir
 //	DIR/datanode-2/    and so on
 //
-// With several data directories, each of them has a datanode, the keys and a list of all, and the first five have
+// With several data directories, each of them holds a datanode, the keys and a list of all, and the first five hold
 // an om, which is a process of its own.
 //
 // The separate programs use the same directories, so data can be moved between the two. A

@@ -18,7 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
 
-// A store on several disks has at least minDisks. Each of the first maxOMs has a copy of om's metadata.
+// A store on several disks has at least minDisks. Each of the first maxOMs holds a copy of om's metadata.
 const (
 	minDisks = 3
 	maxOMs   = 5
@@ -177,7 +177,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// checkSameCluster refuses to start if a folder has data of another store, before anything is written to it.
+// checkSameCluster refuses to start if a folder holds data from another store, before anything is written to it.
 func (c *Cluster) checkSameCluster() error {
 	folders := map[string][]string{} // by cluster
 	most := ""
@@ -201,7 +201,7 @@ func (c *Cluster) checkSameCluster() error {
 	return nil
 }
 
-// checkClones refuses to start if two folders have the same datanode. Only the operator knows which one is newer.
+// checkClones refuses to start if two folders hold the same datanode. Only the operator knows which one is newer.
 func (c *Cluster) checkClones() error {
 	folders := map[string]string{} // by datanode
 	for _, dir := range c.usable {

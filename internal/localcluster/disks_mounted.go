@@ -17,7 +17,8 @@ const (
 	mountsFile = "/proc/self/mounts"
 )
 
-// checkMounted returns an error if a folder has nothing of a store, and its file system is configured but not mounted.
+// checkMounted returns an error if a folder holds no trace of a store, and its file system is
+// configured but not mounted.
 func (c *Cluster) checkMounted(dir string) error {
 	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
 	if c.opts.Ephemeral || slices.ContainsFunc([]string{newName, listName, "om", datanodeName(1)}, has) {

@@ -22,7 +22,7 @@ const (
 	sseKeyNeeded = "sse.key.needed"
 )
 
-// sseKeyConfigured reports whether the settings have the cluster keys for SSE-S3, or name their file.
+// sseKeyConfigured reports whether the settings contain the cluster keys for SSE-S3, or name their file.
 func (c *Cluster) sseKeyConfigured() bool {
 	return c.opts.Conf.String("ozone.s3g.sse.keys") != "" || c.opts.Conf.String("ozone.s3g.sse.key.file") != ""
 }
@@ -99,7 +99,7 @@ func (c *Cluster) shareKeys(isNew bool) error {
 	return nil
 }
 
-// sharedKey returns the content of a key file, nil if no folder has it. All copies must be equal: if a key was
+// sharedKey returns the content of a key file, nil if no folder holds it. All copies must be equal: if a key was
 // changed in one folder only, what it has encrypted would be lost with that disk.
 func (c *Cluster) sharedKey(name string) (key []byte, err error) {
 	var from string

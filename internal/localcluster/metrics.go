@@ -48,7 +48,7 @@ func remoteMetrics(url, token string) prometheus.Gatherer {
 }
 
 // named returns the metrics of one server with its name in the label "server", because several servers
-// have the same ones. It leaves out those of the process, which the gateway has too.
+// export the same ones. It leaves out those of the process, which the gateway exports too.
 func named(server string, from prometheus.Gatherer) prometheus.Gatherer {
 	label := "server"
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {

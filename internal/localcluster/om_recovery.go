@@ -17,7 +17,7 @@ import (
 )
 
 // Two of four oms cannot elect a leader. But every acknowledged change is on three disks, so the one of the two
-// with the newer log has all of them. The store can therefore do by itself what "ozone admin om recover" does.
+// with the newer log holds all of them. The store can therefore do by itself what "ozone admin om recover" does.
 
 // firstPatience is how long most oms may be silent at first, before their metadata is examined.
 const firstPatience = 10 * time.Second

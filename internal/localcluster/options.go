@@ -20,7 +20,7 @@ const maxDatanodes = 20
 
 // Options describe a cluster.
 type Options struct {
-	// DataDir has all data. It is created if necessary. Required unless Ephemeral.
+	// DataDir holds all data. It is created if necessary. Required unless Ephemeral.
 	DataDir string
 	// DataDirs are folders on different disks, at least three, which replace DataDir. The store survives the loss
 	// of any one of them, and with four or more that of any two, as far as the objects have enough copies or shards.
@@ -42,11 +42,11 @@ type Options struct {
 	S3Address string
 	// ConsoleAddress is another address of the S3 gateway, for browsers; "" is none.
 	ConsoleAddress string
-	// Announce has folders for the announcement to the command line, see discovery.Announce; nil: none.
+	// Announce lists folders for the announcement to the command line, see discovery.Announce; nil: none.
 	Announce []string
 	// Prepare is called once the store is usable and before S3 clients can connect.
 	Prepare func(context.Context, *client.Client) error
-	// Conf has further settings, which the fields above override. nil: defaults.
+	// Conf holds further settings, which the fields above override. nil: defaults.
 	Conf *conf.Config
 	// Log receives the log of all servers; the zero value discards it.
 	Log zerolog.Logger

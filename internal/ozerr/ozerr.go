@@ -13,7 +13,7 @@ import (
 // Code identifies the kind of an error.
 type Code string
 
-// Error is an error with a code. Detail has further data for programs: for NotLeader the address
+// Error is an error with a code. Detail contains further data for programs: for NotLeader the address
 // of the leader, for Unavailable this address or Busy.
 type Error struct {
 	Code    Code

@@ -30,7 +30,7 @@
 //	          L message, protobuf
 //	          P payload, raw; its checksum, if any, is in the message
 //
-// The header has the remaining time instead of a deadline, because clocks may differ. A call is
+// The header carries the remaining time instead of a deadline, because clocks may differ. A call is
 // answered by one response with the same id. After a cancel with that id there may be none. A ping
 // is answered by a pong with the same id. A frame that breaks these rules ends the stream:
 // after damage nothing on it can be trusted.

@@ -131,7 +131,7 @@ func (sc *serverConn) start(f frame, in *buffer) {
 	}()
 }
 
-// context returns the context of a call. It has the client's deadline and request id, and
+// context returns the context of a call. It carries the client's deadline and request id, and
 // ends when the client cancels or the connection is lost.
 func (sc *serverConn) context(f *frame) (context.Context, context.CancelFunc) {
 	ctx := sc.server.identify(sc.ctx, f)

@@ -17,7 +17,7 @@ import (
 // maxLeases bounds the blocks in one response.
 const maxLeases = 1024
 
-// allocator leases blocks in open containers. The log has containers and ranges of ids, but no
+// allocator leases blocks in open containers. The log holds containers and ranges of ids, but no
 // leases: an unused lease leaves only a gap in the local ids.
 type allocator struct {
 	cfg     *Config
@@ -186,7 +186,7 @@ func (a *allocator) usable(r allocRequest) []*openContainer {
 	return out
 }
 
-// isOn reports whether one of the nodes has a replica of the container.
+// isOn reports whether one of the nodes holds a replica of the container.
 func (c *openContainer) isOn(nodes []string) bool {
 	return slices.ContainsFunc(c.info.Nodes, func(id string) bool { return slices.Contains(nodes, id) })
 }

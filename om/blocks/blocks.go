@@ -1,5 +1,5 @@
 // Package blocks allocates the blocks of objects, closes full containers, and deletes the
-// blocks that no object has any more. It also signs block tokens. It runs on the leader.
+// blocks that no object references any more. It also signs block tokens. It runs on the leader.
 package blocks
 
 import (
@@ -154,7 +154,7 @@ func (m *Manager) CloseContainers(ctx context.Context) error {
 	return m.closer.step(ctx)
 }
 
-// CloseLarger begins to close the open containers that have data, and at least this many bytes or only one replica.
+// CloseLarger begins to close the open containers that contain data, and at least this many bytes or only one replica.
 func (m *Manager) CloseLarger(ctx context.Context, bytes uint64) error {
 	return m.closeAll(ctx, m.alloc.larger(bytes))
 }

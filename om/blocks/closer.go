@@ -75,7 +75,7 @@ func (c *closer) list() []*closingContainer {
 }
 
 // stillOpen returns the nodes whose replicas are not known to be closed. Dead nodes are left out
-// if not all members are dead, or if another living node has the container (a dead node may have
+// if not all members are dead, or if another living node holds the container (a dead node may have
 // returned under another id). A dead node gets its order when it returns.
 func (c *closer) stillOpen(cc *closingContainer) []string {
 	c.mu.Lock()
@@ -96,7 +96,7 @@ func (c *closer) stillOpen(cc *closingContainer) []string {
 	return open
 }
 
-// anyHolder reports whether a node that is not dead has the container.
+// anyHolder reports whether a node that is not dead holds the container.
 func (c *closer) anyHolder(container uint64) bool {
 	return slices.ContainsFunc(c.view.Holders(container), func(id string) bool {
 		return c.view.Health(id) != fleet.Dead

@@ -42,7 +42,7 @@ func (c *Config) LeastReplicas(factor int) int {
 	return factor/2 + 1
 }
 
-// TokenConfig has the lifetimes of block tokens and of the token keys that sign them.
+// TokenConfig holds the lifetimes of block tokens and of the token keys that sign them.
 type TokenConfig struct {
 	Expiry           time.Duration `conf:"hdds.block.token.expiry.time"`
 	TokenKeyRotation time.Duration `conf:"hdds.secret.key.rotate.duration"`

@@ -150,7 +150,7 @@ func (g *collector) expired(row *ompb.DeletedBlock, applied uint64, now time.Tim
 	return now.Sub(g.met.at) >= g.cfg.DeleteGrace
 }
 
-// take adds blocks to the lists of the nodes that have them.
+// take adds blocks to the lists of the nodes that hold them.
 func (g *collector) take(pending []*pendingDelete) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -209,7 +209,7 @@ func (g *collector) await(t *pendingDelete) {
 	g.waiting[id][t] = true
 }
 
-// deleted notes that the node no longer has the block. The caller holds mu.
+// deleted notes that the node no longer holds the block. The caller holds mu.
 func (g *collector) deleted(t *pendingDelete, node string) {
 	if !t.waiting[node] {
 		return
@@ -227,7 +227,7 @@ func (g *collector) deleted(t *pendingDelete, node string) {
 }
 
 // skipDeadNodes stops waiting for dead datanodes, which would block all other deletions once the
-// backlog is full. If such a node returns, package repair has it quarantine the blocks.
+// backlog is full. If such a node returns, package repair makes it quarantine the blocks.
 func (g *collector) skipDeadNodes() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	maxRead = 1_000_000
 )
 
-// readers has the blocks that clients are reading. Clients renew their entries; those of a dead
+// readers holds the blocks that clients are reading. Clients renew their entries; those of a dead
 // client expire after the grace period. It is kept in memory for one term.
 type readers struct {
 	grace time.Duration

@@ -27,7 +27,7 @@ type Tokens struct {
 	signer atomic.Pointer[signer]
 }
 
-// signer has the token key in use.
+// signer holds the token key in use.
 type signer struct {
 	minter *blocktoken.Minter
 	until  time.Time // when the token keys are checked again
@@ -102,7 +102,7 @@ func (t *Tokens) SignOrders(orders []*dnpb.Order) {
 }
 
 // WithoutTokens returns req without block tokens, which do not belong in the log. A copied object's
-// blocks have the tokens that they were read with.
+// blocks carry the tokens that they were read with.
 func WithoutTokens(req *ompb.Request) *ompb.Request {
 	has := func(b *commonpb.Block) bool { return len(b.GetToken()) > 0 }
 	if !slices.ContainsFunc(committedBlocks(req), has) {

@@ -26,7 +26,7 @@ func (a *allocator) due(now time.Time) []uint64 {
 	return out
 }
 
-// larger returns the open containers that have data, and at least this many bytes or only one replica.
+// larger returns the open containers that contain data, and at least this many bytes or only one replica.
 func (a *allocator) larger(bytes uint64) (ids []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

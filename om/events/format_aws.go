@@ -59,7 +59,7 @@ type bucket struct {
 	ARN           string   `json:"arn"`
 }
 
-// object has size and ETag only where there is an object now.
+// object includes the size and ETag only if the object exists now.
 type object struct {
 	Key       string  `json:"key"` // escaped as in a query, except slashes: a space is a plus
 	Size      *uint64 `json:"size,omitempty"`
@@ -101,7 +101,7 @@ func NewRecord(e *ompb.EventInfo, region string) Record {
 	return r
 }
 
-// message is what webhooks and message brokers get. It has the names of the event and the object, as in MinIO, and
+// message is what webhooks and message brokers get. It carries the names of the event and the object, as in MinIO, and
 // only one record, because many programs read only the first.
 type message struct {
 	Records   []Record `json:"Records"`

@@ -27,7 +27,7 @@ func (r Record) ofMinIO() Record {
 }
 
 // userMetadata returns the metadata, the content headers and the tags of an object, by the names that
-// MinIO has for them.
+// MinIO uses for them.
 func userMetadata(m *ompb.KeyMeta) map[string]string {
 	all := map[string]string{}
 	for name, value := range m.Headers {

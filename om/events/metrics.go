@@ -2,7 +2,7 @@ package events
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics have the label target.
+// metrics carry the label "target".
 type metrics struct {
 	delivered, failures, dropped *prometheus.CounterVec
 	waiting                      *prometheus.GaugeVec

@@ -26,7 +26,7 @@ type payload struct {
 type Target struct {
 	publisher
 	kind  string // "webhook", "file" or the scheme of a broker's URL
-	minio bool   // events have the format of MinIO, for programs that were written for it
+	minio bool   // events use MinIO's format, for programs that were written for it
 }
 
 // AtOnce returns how many records to give to Send. A webhook accepts each on its own, so those before a failure

@@ -23,7 +23,7 @@ type broker struct {
 	tls            *tls.Config // nil: the connection is not encrypted
 }
 
-// brokerPorts has the default port for each scheme.
+// brokerPorts maps each scheme to its default port.
 var brokerPorts = map[string]string{
 	"kafka": "9092", "kafkas": "9092", "amqp": "5672", "amqps": "5671", "mqtt": "1883", "mqtts": "8883",
 }

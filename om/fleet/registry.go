@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Registry has the registered datanodes as the log has them, for one term of the leader. It bars those
+// Registry holds the registered datanodes as the log records them, for one term of the leader. It bars those
 // that are not in service in the View. All methods are safe for concurrent use.
 type Registry struct {
 	view     *View

@@ -10,8 +10,8 @@ import (
 // ShardsLevel is the level (dnpb.Heartbeat.Level) from which a datanode can store shards.
 const ShardsLevel = 1
 
-// Shard is a datanode's latest report of a shard of an encoded container. A datanode has at most one shard of a
-// generation, but can have several generations and a replica at the same time.
+// Shard is a datanode's latest report of a shard of an encoded container. A datanode holds at most one shard of a
+// generation, but can hold several generations and a replica at the same time.
 type Shard struct {
 	Node   string
 	Report *dnpb.ShardReport

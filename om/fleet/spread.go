@@ -1,4 +1,4 @@
-// The places of the shards of an encoded container. place.go has those of replicas.
+// The places of the shards of an encoded container. place.go handles those of replicas.
 
 package fleet
 

@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// Config has the ages at which a silent node changes health, and the table of racks.
+// Config holds the ages at which a silent node changes health, and the table of racks.
 type Config struct {
 	StaleAfter time.Duration `conf:"ozone.scm.stale.node.interval"`
 	DeadAfter  time.Duration `conf:"ozone.scm.dead.node.interval"`

@@ -110,7 +110,7 @@ func (m *Member) describeForeign(foreign []string) string {
 	return all + ": stop those that do not belong to this store"
 }
 
-// followed reports whether a peer has the om with this id as its leader.
+// followed reports whether a peer regards the om with this id as its leader.
 func followed(responses map[string]peerResponse, id string) bool {
 	for _, a := range responses {
 		if a.info.GetLeader() == id {

@@ -35,7 +35,7 @@ type progress struct {
 	oms       map[string]uint64 // by id: the same of a peer and its datanodes
 
 	known    atomic.Bool // enough oms or datanodes have reported
-	complete atomic.Bool // this om's log has everything
+	complete atomic.Bool // this om's log contains everything
 }
 
 type heard struct {

@@ -15,7 +15,7 @@ import (
 const rejoinPatience = 15 * time.Second
 
 // Open opens the state of this om. A damaged state, or one that is older than the last recovery, is
-// not repaired. If the other oms have a leader, which has all acknowledged changes, Open quarantines
+// not repaired. If the other oms have a leader, which holds all acknowledged changes, Open quarantines
 // the state and joins the group as an empty om. Otherwise it returns an error.
 func (m *Member) Open() (*raftnode.Node, error) {
 	node, err := m.open()

@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// clusterFile in a node's directory has the id of its cluster. The state has the id too, but it may be
+// clusterFile in a node's directory contains the id of its cluster. The state contains the id too, but it may be
 // empty or damaged, and even then the node must not join another cluster.
 const clusterFile = "cluster"
 

@@ -85,7 +85,7 @@ func checkRoom(dir string) error {
 	return nil
 }
 
-// whyFile has the reason why the state beside it was moved away.
+// whyFile contains the reason why the state beside it was moved away.
 const whyFile = "why"
 
 // QuarantineState moves the state of a stopped node into a new subdirectory, with the reason, and returns its

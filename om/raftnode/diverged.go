@@ -23,7 +23,7 @@ import (
 var ErrDiverged = errors.New(
 	"the other oms went back to older metadata and have gone on from it, so changes that only this om has are lost")
 
-// divergedFile has the reason why the state must not be used in its group.
+// divergedFile contains the reason why the state must not be used in its group.
 const divergedFile = "diverged"
 
 // FirstTimedTerm is lower than the terms that newTerm returns, and higher than any that only counts elections.
@@ -46,7 +46,7 @@ func (n *Node) diverged() error {
 	return errors.Join(err, fmt.Errorf("%w (%s)", ErrDiverged, why))
 }
 
-// contradicts reports whether a request of the leader shows that its log has other entries than those that this
+// contradicts reports whether a request of the leader shows that its log contains entries that differ from those this
 // node has applied. If so, it answers the request with an error, and the node must end.
 func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	why := t.node.compareLogs(rpc.Command)

@@ -7,7 +7,7 @@ import (
 )
 
 // Twin returns the address of another node with the id and the cluster of this one, "" if it finds none. If all
-// machines were copied and got new addresses, the log still has those of the originals. The copy of a node would
+// machines were copied and got new addresses, the log still contains those of the originals. The copy of a node would
 // reach the other originals there, and take the place of its own.
 func (n *Node) Twin() (address string) {
 	var members raft.Configuration

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// ElectionTiming has the timeouts after which a lost leader is replaced.
+// ElectionTiming holds the timeouts after which a lost leader is replaced.
 type ElectionTiming struct {
 	HeartbeatTimeout time.Duration // a follower without a leader starts an election after this
 	ElectionTimeout  time.Duration // a candidate without a majority tries again after this

@@ -21,8 +21,8 @@ import (
 // Meta rows of the table that belong to this package.
 const (
 	metaConfiguration = "raft.configuration" // index (8 bytes), raft's encoding
-	// metaTime has the time stamp of the last applied request, ns, and after it the earliest possible time
-	// if that is another one.
+	// metaTime holds the time stamp of the last applied request in ns, followed by the earliest possible time
+	// if that differs.
 	metaTime = "raft.time"
 )
 

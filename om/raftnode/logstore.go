@@ -22,7 +22,7 @@ import (
 var ErrCorruptLog = errors.New("raft log record is corrupt")
 
 // logStore keeps raft's log in raft-wal, and the votes in a file of their own. raft-wal does
-// not verify records when it reads them, so every record has a CRC32C at the end of its
+// not verify records when it reads them, so every record carries a CRC32C at the end of its
 // Extensions. It covers index, term, type, data and the other extensions.
 type logStore struct {
 	wal    *wal.WAL
@@ -32,7 +32,7 @@ type logStore struct {
 	purged uint64             // if the log was empty when it was opened: the last index that it had, 0 if none
 
 	log     zerolog.Logger
-	covered atomic.Uint64 // index of the marker; the durable table has everything before it
+	covered atomic.Uint64 // index of the marker; the durable table holds everything before it
 	fatal   func(error)
 	opened  time.Time
 	writing atomic.Int64 // start of the current write in ns since opened, which identifies it; 0: none

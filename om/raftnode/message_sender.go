@@ -48,7 +48,7 @@ func (t *peerTransport) DecodePeer(encoded []byte) raft.ServerAddress {
 	return raft.ServerAddress(decodeSender(encoded).raft)
 }
 
-// contacts has the other members as they describe themselves. While addresses are changed, only they know
+// contacts holds the other members as they describe themselves. While addresses are changed, only they know
 // their current ones.
 type contacts struct {
 	mu   sync.Mutex

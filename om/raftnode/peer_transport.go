@@ -11,7 +11,7 @@ import (
 
 // peerTransport is raft's transport to the peers, with four additions:
 //
-//   - Every message has the id of the sender's cluster, and those of another cluster are refused.
+//   - Every message carries the id of the sender's cluster, and those of another cluster are refused.
 //   - It finds members whose addresses have changed, see Node.address.
 //   - It can be muted. A leader whose log write hangs continues to send heartbeats from other
 //     goroutines, so its peers would follow it forever (Consul issue 22064). They replace a muted

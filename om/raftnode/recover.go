@@ -54,7 +54,7 @@ func Inspect(dir string) (p Position, err error) {
 		if p.Voters, p.Removed, err = n.lastMembers(m); err != nil {
 			return err
 		}
-		if m.last <= m.applied { // the table has the time of its last request
+		if m.last <= m.applied { // the table records the time of its last request
 			return nil
 		}
 		var l raft.Log

@@ -19,7 +19,7 @@ import (
 )
 
 // snapshots is raft's snapshot store. Its newest snapshot is only a marker: a small file which
-// records that the table on disk has every entry up to an index. When a lagging follower needs the
+// records that the table on disk holds every entry up to an index. When a lagging follower needs the
 // content, Open exports the current table to a spool file, because raft needs the exact size first.
 // The file is kept for a while, in case the follower tries again.
 type snapshots struct {
@@ -183,7 +183,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return s.spool.open()
 }
 
-// freshSpool exports the table, unless the log still has all entries after the last export. The
+// freshSpool exports the table, unless the log still contains all entries after the last export. The
 // caller holds s.mu.
 func (s *snapshots) freshSpool() error {
 	first, err := s.logs.FirstIndex()
@@ -247,7 +247,7 @@ func (s *snapshots) dropSpool() error {
 	return os.Remove(path)
 }
 
-// needed reports whether a received snapshot has entries that this node does not have. raft
+// needed reports whether a received snapshot contains entries that this node does not have. raft
 // must not see any other snapshot, because it would delete the log after it, with acknowledged
 // entries. Leaders send none, but a goroutine for a removed member may still send one to the
 // node that replaced it.

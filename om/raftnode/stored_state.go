@@ -19,7 +19,7 @@ type storedState struct {
 // group has added it: it may have voted earlier and then lost its state.
 func (m storedState) empty() bool { return m == storedState{} }
 
-// fresh reports whether the state has at most the first log entry and there never was an
+// fresh reports whether the state contains at most the first log entry and there never was an
 // election.
 func (m storedState) fresh() bool {
 	return m.term <= 1 && m.last <= 1 && m.marker == 0 && m.applied == 0

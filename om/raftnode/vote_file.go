@@ -20,9 +20,9 @@ import (
 )
 
 // votes stores raft's current term and vote. One flipped bit could make a node vote twice in a
-// term, and raft-wal's own store has no checksum. So the file has two copies, each with a
+// term, and raft-wal's own store has no checksum. So the file holds two copies, each with a
 // checksum. Both are written and synced, one after the other, before a vote is sent. If one
-// copy is torn, damaged or unreadable, the other one has every vote that was sent. Without a good copy,
+// copy is torn, damaged or unreadable, the other one holds every vote that was sent. Without a good copy,
 // the node must not vote.
 type votes struct {
 	file voteFile

@@ -12,7 +12,7 @@ const (
 	maxBadLocals = 1000 // of one replica
 )
 
-// damage has the replicas in which readers and datanodes have found damaged or missing blocks, until
+// damage holds the replicas in which readers and datanodes have found damaged or missing blocks, until
 // their repair is ordered. All methods are safe for concurrent use.
 type damage struct {
 	mu     sync.Mutex

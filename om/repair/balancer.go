@@ -158,7 +158,7 @@ func (o *offers) add(s *survey, c evaluation.Container, v evaluation.Verdict) {
 	}
 }
 
-// uses has the used fraction of the nodes that can be balanced.
+// uses holds the used fraction of the nodes that can be balanced.
 type uses struct {
 	share map[string]float64
 	size  map[string]float64 // capacity

@@ -48,7 +48,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 		return nil
 	}
 	if err != nil {
-		m.replicasChanged(s.container, s.Nodes, nil) // the log may have the change anyway
+		m.replicasChanged(s.container, s.Nodes, nil) // the log may contain the change anyway
 		return err
 	}
 	failpoint.Hit("om/after-switch")

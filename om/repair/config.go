@@ -6,7 +6,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/conf"
 )
 
-// Config has the settings for checks and repairs of replicas. conf/settings.go describes those that
+// Config holds the settings for checks and repairs of replicas. conf/settings.go describes those that
 // have a key.
 type Config struct {
 	Replication int           `conf:"ozone.server.default.replication"` // of containers without one

@@ -36,7 +36,7 @@ type missingBlocks struct {
 	nodes  []string     // see mayHold
 }
 
-// localRange has the local ids from `from` on that are below `to`.
+// localRange covers the local ids from `from` on that are below `to`.
 type localRange struct{ from, to uint64 }
 
 // lostRanges returns the blocks of a Missing container that cannot be read. Without enough shards to decode, these are
@@ -67,7 +67,7 @@ func (m *missingBlocks) has(local uint64) bool {
 	return found || slices.ContainsFunc(m.ranges, func(r localRange) bool { return r.from <= local && local < r.to })
 }
 
-// missingIndex has the blocks that no source had when a replica was repaired. It is kept in memory for
+// missingIndex holds the blocks that no source had when a replica was repaired. It is kept in memory for
 // one term. Datanodes report incomplete replicas again to a new leader.
 type missingIndex struct {
 	mu      sync.Mutex
@@ -78,7 +78,7 @@ type missingIndex struct {
 	logged  loggedMissing
 }
 
-// note records the outcome of a repair: no source has the blocks in missing. ordered has the blocks
+// note records the outcome of a repair: no source has the blocks in missing. ordered lists the blocks
 // that were to be repaired. If it is empty, the whole container was.
 func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	x.mu.Lock()

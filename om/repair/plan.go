@@ -51,7 +51,7 @@ func (s *step) isHeavy() bool {
 // adds reports whether the step writes a replica or a shard, which the round after it takes in.
 func (s *step) adds() bool { return s.Kind == evaluation.Copy || s.Kind == evaluation.Rebuild }
 
-// load has the running and the planned orders.
+// load holds the running and the planned orders.
 type load struct {
 	taken    map[replicaKey]bool // replicas with an order, or that have to wait after a failure
 	to, from map[string]int      // orders that move many bytes, by node
@@ -113,7 +113,7 @@ type plan struct {
 	balanced  outcome             // for bal
 }
 
-// checking has the steps of one check.
+// checking holds the steps of one check.
 type checking struct {
 	container uint64
 	check     *check

@@ -20,7 +20,7 @@ import (
 )
 
 // containers calls f for each container of the log, ordered by id. listed reports whether the log
-// has blocks of it. f must not propose.
+// contains blocks of it. f must not propose.
 type containers func(f func(info *ompb.ContainerInfo, listed func() bool)) error
 
 // Manager is the replication manager of one term of the leader. Every Config.Interval, and sooner after

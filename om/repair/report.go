@@ -13,10 +13,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxSamples bounds the ids that a report has of each health.
+// maxSamples bounds the ids that a report lists for each health state.
 const maxSamples = 100
 
-// tally has the counts of one round.
+// tally holds the counts of one round.
 type tally struct {
 	*ompb.ReplicationReport
 	known     map[uint64]bool

@@ -12,7 +12,7 @@ import (
 
 // schemes says, in a survey, which schemes are wanted and possible.
 type schemes struct {
-	// cluster has the datanodes that are there to stay, whatever their health, so that an outage changes no
+	// cluster lists the datanodes that are there to stay, whatever their health, so that an outage changes no
 	// scheme. A dead one counts until it has been replaced in all containers that are not empty.
 	cluster      []fleet.Candidate
 	replicated   fleet.Tolerance // of three replicas in the cluster

@@ -61,7 +61,7 @@ const (
 	keptPerReference   = 10 * time.Millisecond // the more rows a container has, the less often they are read
 )
 
-// wishes has the choices of all buckets, and the buckets with blocks in each container. Copies and
+// wishes holds the choices of all buckets, and the buckets with blocks in each container. Copies and
 // deletions change the latter, so they are read again from time to time. All methods are safe for concurrent use.
 type wishes struct {
 	mu         sync.Mutex

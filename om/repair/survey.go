@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// survey has the datanodes, and the orders that they carry out, at one time.
+// survey holds the datanodes, and the orders that they carry out, at one time.
 type survey struct {
 	*Manager
 	at        time.Time
@@ -61,7 +61,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 	return s
 }
 
-// describe collects what is known of a container. listed reports whether the log has blocks of it.
+// describe collects what is known of a container. listed reports whether the log contains blocks of it.
 func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluation.Container {
 	factor, err := fleet.ReplicationFactor(info.Replication, s.cfg.Replication)
 	if err != nil {
@@ -125,7 +125,7 @@ func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 	wrong := slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
 		return !sh.Sound() || sh.Node.State != ompb.InService
 	})
-	// A preserved container has blocks that om does not know.
+	// A preserved container contains blocks that om does not know.
 	c.Listed = c.Info.Preserved || (blocks > 0 && !wrong) || listed()
 }
 
@@ -179,7 +179,7 @@ func (s *survey) replica(container uint64, node string, member bool) evaluation.
 	}
 }
 
-// find describes one container. known is false if the log does not have it.
+// find describes one container. known is false if the log does not contain it.
 func (s *survey) find(id uint64) (c evaluation.Container, known bool, err error) {
 	err = s.loadContainer(id, func(info *ompb.ContainerInfo, listed func() bool) {
 		c, known = s.describe(info, listed), true

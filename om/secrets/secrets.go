@@ -38,7 +38,7 @@ type Service struct {
 	Node   *raftnode.Node
 }
 
-// Answer answers GetSecret. The response has the secret in plain text. Logs, rows and errors never do.
+// Answer answers GetSecret. The response contains the secret in plain text. Logs, rows and errors never do.
 func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	op := req.GetGetSecret()
 	if s.Sealer.aead == nil {
@@ -64,7 +64,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "no such action on secrets: %d", op.Action)
 	}
-	// The change has the caller's own sequence, so a retry gets the first response with its secret.
+	// The change carries the caller's own sequence, so a retry gets the first response with its secret.
 	resp, err := s.Node.Change(ctx, &ompb.Request{
 		ClientId: req.ClientId, Sequence: req.Sequence, AckedBelow: req.AckedBelow, RequestId: req.RequestId,
 		User: req.User, Op: &ompb.Request_SetUser{SetUser: change},

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// AccessKey has the properties of an access key that gateways need.
+// AccessKey holds the properties of an access key that gateways need.
 type AccessKey struct {
 	User    string
 	Sealed  []byte // nil: there is no such access key, or it is inactive
@@ -47,7 +47,7 @@ func Secrets(tx *table.Txn) iter.Seq2[string, []byte] {
 	}
 }
 
-// iamAccessKey returns the access key with that id and the document that has it, nil if there is none.
+// iamAccessKey returns the access key with that id and the document that contains it, nil if there is none.
 func iamAccessKey(tx *table.Txn, id string) (*ompb.IAMDocument, *ompb.AccessKey) {
 	name, ok := table.UserNames.Get(tx, []byte(byAccessKey+id))
 	if !ok {

@@ -25,7 +25,7 @@ func Recovery(tx *table.Txn) uint64 {
 }
 
 // resumeFromCopy prepares a state that may lack the newest changes. New ids start above all that
-// were ever used. Containers that can have blocks which are unknown here are preserved, and
+// were ever used. Containers that may contain blocks that are unknown here are preserved, and
 // open containers get no new blocks.
 func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 	if r.Id <= Recovery(c.tx) {

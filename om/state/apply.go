@@ -74,7 +74,7 @@ func Read(tx *table.Txn, req *ompb.Request) *ompb.Response {
 	return resp
 }
 
-// respond combines result and error. An error can have a result, such as the existing bucket.
+// respond combines result and error. An error can come with a result, such as the existing bucket.
 func respond(resp *ompb.Response, err error) *ompb.Response {
 	if resp == nil {
 		resp = &ompb.Response{}

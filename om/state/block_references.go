@@ -81,7 +81,7 @@ func (c *call) putBlockRow(id blockID, row blockRow) {
 	table.Blocks.Put(c.tx, id.row(), v)
 }
 
-// uniqueBlocks returns each stored block in bs once, in order. An object can have several slices
+// uniqueBlocks returns each stored block in bs once, in order. An object can contain several slices
 // of the same block.
 func uniqueBlocks(bs []*commonpb.Block) []*commonpb.Block {
 	if len(bs) < 2 {

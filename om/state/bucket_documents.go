@@ -49,7 +49,7 @@ func (c *call) setDocument(b *ompb.BucketInfo, d *ompb.BucketDocument) error {
 }
 
 // putDocument replaces a document of the bucket, or removes it if there is no content. The
-// bucket's row has the raft index of the document's last change, so that gateways can tell
+// bucket's row holds the raft index of the document's last change, so that gateways can tell
 // whether a parsed document is still current.
 func (c *call) putDocument(b *ompb.BucketInfo, d *ompb.BucketDocument) error {
 	if err := checkDocumentSize(d); err != nil {

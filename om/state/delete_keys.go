@@ -124,7 +124,7 @@ func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 	return positionOf(c.newest(b, v.Key)) == positionOf(v)
 }
 
-// checkOrdinal completes Condition.if_generation, because one raft entry can have several writes
+// checkOrdinal completes Condition.if_generation, because one raft entry can contain several writes
 // of a key.
 func checkOrdinal(d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
 	if n := d.IfGenerationOrdinal; n != 0 && v != nil && uint64(v.Ordinal)+1 != n {

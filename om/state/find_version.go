@@ -58,7 +58,7 @@ func (c *call) current(row []byte) *ompb.KeyInfo {
 	return v
 }
 
-// places has the positions of two versions of a key in table.Versions: the null version, and the
+// places holds the positions of two versions of a key in table.Versions: the null version, and the
 // newest version if it is a delete marker. A position is never reused, so it may stay when
 // its row is removed. The marker is ignored if there is a current version, so that a PUT does
 // not need to update it.

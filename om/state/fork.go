@@ -187,7 +187,7 @@ func (c *call) endFork(b *ompb.BucketInfo) {
 	c.putHistory(b.Id, h)
 }
 
-// listForkVersions is listVersions for a fork that is being copied, which has only null versions.
+// listForkVersions is listVersions for a fork that is being copied, which contains only null versions.
 func (c *call) listForkVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Response, error) {
 	response, err := c.listKeysAt(b, &ompb.ListKeys{
 		Prefix: r.Prefix, Delimiter: r.Delimiter, After: r.AfterKey, Limit: r.Limit, Metadata: r.Metadata,

@@ -6,7 +6,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// changes has a handler for each logged request.
+// changes maps each logged request to its handler.
 var changes = newHandlers(
 	// Volumes and buckets
 	handle((*call).createVolume),
@@ -73,7 +73,7 @@ var changes = newHandlers(
 	handle((*call).resumeFromCopy),
 )
 
-// reads has a handler for each request of kind READ.
+// reads maps each request of kind READ to its handler.
 var reads = newHandlers(
 	// Volumes and buckets
 	handle((*call).getVolume),

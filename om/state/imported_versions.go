@@ -115,7 +115,7 @@ func between(older, newer *ompb.KeyInfo, modified int64) (position, bool) {
 	return positionAt(share.Add(share, from)), true
 }
 
-// number returns the position as a number of 96 bits, which has the same order.
+// number returns the position as a 96-bit number, which sorts in the same order.
 func (p position) number() *big.Int { return new(big.Int).SetBytes(p.bytes()) }
 
 func positionAt(n *big.Int) position {

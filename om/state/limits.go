@@ -20,7 +20,7 @@ const (
 	maxAlgorithm = 24  // bytes of a checksum's algorithm or type, or of a storage class
 	maxDigest    = 128 // bytes of an etag or a checksum: the length of a SHA-512 in hex
 
-	maxMessage = 512 // bytes of an error message; a stored response can have a thousand
+	maxMessage = 512 // bytes of an error message; a stored response can contain a thousand
 )
 
 // checkKey checks that a key is 1 to 1024 bytes of UTF-8. All such names are valid, also "a/../b"

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The state of a bucket at a raft index has the versions that became current up to that index,
+// The state of a bucket at a raft index contains the versions that became current up to that index,
 // and were not removed until then. They are in table.Keys or table.Past.
 
 // objectAt returns the complete version that a key had in a state, and the raft index of the state.

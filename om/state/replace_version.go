@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// previous has the versions that a write affects.
+// previous holds the versions that a write affects.
 type previous struct {
 	cur      *ompb.KeyInfo // the current version; nil: none, or deleted by a marker
 	replaced *ompb.KeyInfo // the version that the write replaces: the null version, unless the bucket keeps it

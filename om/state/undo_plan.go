@@ -161,7 +161,7 @@ func (u *undoPlanner) currentStep(past []pastVersion) *ompb.UndoStep {
 	return step
 }
 
-// isRestored reports whether a key has the data that a step would give it.
+// isRestored reports whether a key already holds the data that a step would give it.
 func (u *undoPlanner) isRestored(r *ompb.KeyToRestore) bool {
 	return sameData(u.c.find(u.bucket, r.Key, ""), u.c.toRestore(u.bucket, r))
 }

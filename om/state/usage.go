@@ -14,7 +14,7 @@ import (
 // CountUsage counts older objects, in steps and in the order of keys. Until a bucket is complete,
 // changes of keys after the last step do not count, because a later step will count these keys.
 
-// Names of rows in table.Usage. The row of the cluster has the progress of CountUsage.
+// Names of rows in table.Usage. The row of the cluster holds the progress of CountUsage.
 func clusterUsage() []byte                  { return []byte{'c'} }
 func volumeUsage(volume string) []byte      { return append([]byte{'v'}, volume...) }
 func userUsage(user string) []byte          { return append([]byte{'u'}, user...) }
@@ -126,7 +126,7 @@ func usageResponse(u *ompb.Usage) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Usage{Usage: proto.CloneOf(u)}}
 }
 
-// countNext counts up to limit keys of the first bucket that is not complete. progress has the
+// countNext counts up to limit keys of the first bucket that is not complete. progress holds the
 // name of the bucket row.
 func (c *call) countNext(progress *ompb.Usage, limit int) {
 	var b *ompb.BucketInfo

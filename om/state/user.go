@@ -37,7 +37,7 @@ func noUser(name string) error {
 	return ozerr.New(ozerr.UserNotFound, "user %s does not exist", name)
 }
 
-// setUser creates or changes a user. The response has the sealed secret only if the request had
+// setUser creates or changes a user. The response contains the sealed secret only if the request had
 // one, because only om sends such requests.
 func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	if err := checkUser(r); err != nil {

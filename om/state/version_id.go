@@ -12,7 +12,7 @@ import (
 const (
 	enabled     = "Enabled" // versioning of a bucket; "" if it was never enabled
 	suspended   = "Suspended"
-	nullVersion = "null" // version id of the null version in requests and responses; rows have ""
+	nullVersion = "null" // version id of the null version in requests and responses; rows use ""
 )
 
 // A version id is the hex form of the position and four bytes of entropy. So the ids of a key

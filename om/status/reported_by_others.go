@@ -14,7 +14,7 @@ const (
 	maxSources = 1000
 )
 
-// Reports has the problems that other servers have found. The zero value is ready.
+// Reports holds the problems that other servers have found. The zero value is ready.
 type Reports struct {
 	mu       sync.Mutex
 	bySource map[string]report

@@ -77,7 +77,7 @@
 // listing of keys reads nothing else. A version that moves between 'k' and 'w' keeps its value, its
 // body rows and its reference rows.
 //
-// A 'z' row has the positions of two rows in 'w': the null version, of which a key has at most one,
+// A 'z' row holds the positions of two rows in 'w': the null version, of which a key has at most one,
 // and the newest version if it is a delete marker. The second position is ignored if the key has a
 // 'k' row. A position without a row means that there is no such version.
 //
@@ -86,7 +86,7 @@
 // badger runs in managed mode. The commit timestamp is the raft index of the last entry of the
 // batch. Commits are not synced. Barrier fsyncs their files, and only then moves the durable
 // marker, a small file MARKER with a checksum. Open always returns to the marker. The files may
-// still have rows with higher timestamps, completely or in part, but these are invisible, and the
+// still contain rows with higher timestamps, completely or in part, but these are invisible, and the
 // replay of the raft log overwrites them. DESIGN.md explains why this is correct. Compaction
 // removes versions that are older than the marker, except those that an open View needs.
 package table

@@ -14,7 +14,7 @@ const hotTables = "sbCNSqLYZ"
 // maxHotRows limits the memory of hotRows.
 const maxHotRows = 10_000
 
-// hotRows has the current content of rows that were read or written lately. Finding one in badger
+// hotRows holds the current content of rows that were read or written recently. Finding one in badger
 // takes several microseconds.
 type hotRows struct {
 	mu    sync.RWMutex

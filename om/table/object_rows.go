@@ -197,7 +197,7 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 // divide returns the fields that listings decode, and all others that are stored. So a new field is stored by default.
 func divide(info *ompb.KeyInfo) (head, rest *ompb.KeyInfo) {
 	rest = shallowCopy(info)
-	rest.Key, rest.Latest = "", false // the name of the row has them
+	rest.Key, rest.Latest = "", false // the name of the row contains them
 	head = &ompb.KeyInfo{
 		Size:         take(&rest.Size),
 		Etag:         take(&rest.Etag),

@@ -17,7 +17,7 @@ func BucketKey(volume, bucket string) []byte {
 	return append(append([]byte(volume), 0), bucket...)
 }
 
-// ObjectKey returns the row key of the current version of an object. Its reference rows have it after 'K'.
+// ObjectKey returns the row key of the current version of an object. Its reference rows contain it after 'K'.
 func ObjectKey(bucket uint64, key string) []byte {
 	b := make([]byte, 0, 8+len(key))
 	return append(binary.BigEndian.AppendUint64(b, bucket), key...)
@@ -44,7 +44,7 @@ func PastKey(bucket uint64, key string, index uint64, ordinal uint32) []byte {
 	return appendPosition(VersionsKey(bucket, key), index, ordinal)
 }
 
-// RemovalKey returns the row key of the removal at (index, ordinal). The reference rows of the past version have it
+// RemovalKey returns the row key of the removal at (index, ordinal). The reference rows of the past version contain it
 // after 'H'.
 func RemovalKey(bucket, index uint64, ordinal uint32) []byte {
 	return appendPosition(binary.BigEndian.AppendUint64(make([]byte, 0, 8+positionSize), bucket), index, ordinal)
@@ -73,7 +73,7 @@ func UploadKey(bucket uint64, key string, upload []byte) []byte {
 	return append(AppendEscaped(binary.BigEndian.AppendUint64(b, bucket), key), upload...)
 }
 
-// PartKey returns the row key of a part. Its reference rows have it after 'P'.
+// PartKey returns the row key of a part. Its reference rows contain it after 'P'.
 func PartKey(upload []byte, number uint32) []byte {
 	b := make([]byte, 0, len(upload)+4)
 	return binary.BigEndian.AppendUint32(append(b, upload...), number)

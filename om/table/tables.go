@@ -43,8 +43,8 @@ var (
 	ClusterHistory = decodedOf[ompb.ClusterHistory]('Z')
 )
 
-// Keys has the current version of each key, in rows named by ObjectKey. Versions has all other
-// versions and the delete markers, in rows named by VersionKey. Past has the past versions, in rows
+// Keys holds the current version of each key, in rows named by ObjectKey. Versions holds all other
+// versions and the delete markers, in rows named by VersionKey. Past holds the past versions, in rows
 // named by PastKey. The package comment describes the rows.
 var (
 	Keys     = KeyTable{Raw{'k'}, objectName}

@@ -47,7 +47,7 @@ func (t *Txn) Index() uint64 { return t.index }
 
 // Term returns the raft term of the entry at Index.
 func (t *Txn) Term() uint64 {
-	p, _ := t.appliedRow() // Err has the error
+	p, _ := t.appliedRow() // Err returns the error
 	return p.term
 }
 
@@ -290,7 +290,7 @@ func (t *Txn) buffered(prefix string) []string {
 	var names []string
 	const shortest = 1 + 8 + 1 + 2 // of VersionsKey
 	if prefix[0] == versionRows && len(prefix) >= shortest && strings.HasSuffix(prefix, "\x00\x01") {
-		// This is a complete VersionsKey, because esc(s) has these two bytes only at its end.
+		// This is a complete VersionsKey, because esc(s) contains these two bytes only at its end.
 		names = slices.Clone(t.versions[prefix])
 	} else {
 		for key := range t.writes {

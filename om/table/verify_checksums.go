@@ -54,7 +54,7 @@ func verifyTable(dir string, id uint64) error {
 	if err != nil {
 		return err
 	}
-	// Map the file like badger, to save memory: a table has up to 64 MiB.
+	// Map the file like badger, to save memory: a table takes up to 64 MiB.
 	b, err := unix.Mmap(int(f.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return fmt.Errorf("map table %d of %d bytes: %w", id, info.Size(), err)

@@ -72,7 +72,7 @@ type Clock struct {
 	resumed  bool          // Passed was called
 }
 
-// view has the input of Now. It is never changed, only replaced.
+// view holds the input of Now. It is never changed, only replaced.
 type view struct {
 	others   []int64 // origins of the other clocks, sorted
 	past     int64   // origin of the earliest possible time according to the log; certain: no limit

@@ -1,5 +1,5 @@
 // Package access finds out who sends a request (authenticate.go) and decides what the caller may do
-// (authorize.go, side_effects.go). Package authz has the rules. This package collects what they need.
+// (authorize.go, side_effects.go). Package authz defines the rules. This package collects what they need.
 package access
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// Security has the settings of access control.
+// Security holds the settings of access control.
 type Security struct {
 	// Secure requires that requests are signed by a user, and enforces permissions. Otherwise
 	// the gateway is in open mode: any access key, or none, has full access.

@@ -52,7 +52,7 @@ func (a *Control) AllowOperation(r *request.Request, on *request.Resource) error
 }
 
 // allowAdmin decides on an operation for administrators. Only the root credentials and IAM policies
-// permit it; owning a resource is not enough. The actions have the names of MinIO.
+// permit it; owning a resource is not enough. The actions use MinIO's names.
 func (a *Control) allowAdmin(r *request.Request) error {
 	q := &authz.Question{
 		Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: r.Action, ARN: "arn:aws:s3:::" + r.Bucket,
@@ -81,7 +81,7 @@ func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
 }
 
 // deniedBucket adds the region to the error of HeadBucket, as AWS does. goofys first sends
-// HeadBucket unsigned, and signs further requests only if the error has the region.
+// HeadBucket unsigned, and signs further requests only if the error contains the region.
 func (a *Control) deniedBucket(r *request.Request, on *request.Resource, err error) error {
 	var e *s3err.Error
 	if r.Op == "HeadBucket" && on.Bucket != nil && errors.As(err, &e) {
@@ -171,7 +171,7 @@ func (a *Control) AllowSharing(r *request.Request, on *request.Resource, o *clie
 	return a.Decide(r, on, Need{Action: r.Action, Bucket: o.Bucket, Ref: r.KeyRef(), Object: o, shares: true})
 }
 
-// sharesObject reports whether acl, of an object that owner has in a bucket of bucketOwner,
+// sharesObject reports whether acl, on owner's object in bucketOwner's bucket,
 // grants anything to other users.
 func sharesObject(acl *client.ACL, owner, bucketOwner string) bool {
 	ids := [...]string{identity.CanonicalID(owner), identity.CanonicalID(bucketOwner)}
@@ -241,7 +241,7 @@ func (a *Control) MayRead(r *request.Request, on *request.Resource, action strin
 		return true, nil
 	}
 	ref := r.Folder.Key(client.KeyRef{BucketRef: r.BucketRef(), Key: o.Key})
-	if r.Op == "ListObjectVersions" { // others have the current version, which needs no right to versions
+	if r.Op == "ListObjectVersions" { // others address the current version, which needs no right to versions
 		ref.VersionID = o.VersionID
 	}
 	q := a.question(r, on, Need{Action: action, Bucket: b, Ref: ref, Object: o})

@@ -16,12 +16,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
-// ConditionKeys has the condition keys that policies can use, by their AWS names.
+// ConditionKeys holds the condition keys that policies can use, by their AWS names.
 type ConditionKeys struct {
 	R      *request.Request
 	ref    client.KeyRef  // what the decision is about
 	object *client.Object // nil if there is none
-	// upload returns the upload that r adds to or completes; nil for other operations. Parts have the
+	// upload returns the upload that r adds to or completes; nil for other operations. Parts use the
 	// encryption of their upload, because clients send the encryption headers only with
 	// CreateMultipartUpload.
 	upload func() (client.Upload, error)
@@ -92,7 +92,7 @@ func (k *ConditionKeys) global(name string) []string {
 	return nil
 }
 
-// operationsWith returns the operations whose requests have a condition key of S3, nil for all. Others ignore the
+// operationsWith returns the operations whose requests carry a condition key of S3, nil for all. Others ignore the
 // header or parameter with that name. If they had the key too, any caller could meet a condition of an Allow.
 func operationsWith(name string) []string {
 	writes := []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
@@ -120,7 +120,7 @@ func operationsWith(name string) []string {
 	return nil
 }
 
-// ofS3 returns the condition keys of S3. Those that have the name of a header are that header.
+// ofS3 returns the condition keys of S3. Those named after a header take its value.
 func (k *ConditionKeys) ofS3(name string) []string {
 	r := k.R
 	if with := operationsWith(name); with != nil && !slices.Contains(with, r.Operation()) {

@@ -102,7 +102,7 @@ func appendEscaped(b []byte, s string, also byte) []byte {
 	return b
 }
 
-// resources has the names of sub-resources in operations that are not those of the query parameter.
+// resources holds the names of sub-resources in operations that are not those of the query parameter.
 var resources = map[string]string{
 	"list-type":         "BUCKET",
 	"versions":          "BUCKETVERSIONS",

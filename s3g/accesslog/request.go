@@ -65,7 +65,7 @@ func (s *Service) AddRequest(o *request.Outcome) {
 	}
 }
 
-// cipherName returns the name of a cipher suite. Those of TLS 1.2 have the names of OpenSSL, as on AWS.
+// cipherName returns the name of a cipher suite. Those of TLS 1.2 use OpenSSL's names, as on AWS.
 func cipherName(id uint16) string {
 	name := tls.CipherSuiteName(id)
 	if !strings.Contains(name, "_WITH_") {

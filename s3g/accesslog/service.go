@@ -23,7 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// Service has the access logs of all buckets: their configuration, and the permission to write to their targets.
+// Service manages the access logs of all buckets: their configuration, and the permission to write to their targets.
 type Service struct {
 	*Log       // nil until Enable is called
 	store      storage.Store
@@ -145,7 +145,7 @@ func (s *Service) delivery(ctx context.Context, source, target client.Bucket, pr
 	return q, err
 }
 
-// deliveryKeys has the condition keys of the delivery of a log.
+// deliveryKeys holds the condition keys for delivering a log.
 type deliveryKeys struct{ source string }
 
 // Values implements authz.ConditionKeys.
@@ -211,7 +211,7 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// putLog stores an object of an access log. It belongs to the owner of the bucket, and has the default
+// putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default
 // encryption.
 func (s *Service) putLog(ctx context.Context, b client.Bucket, key string, content []byte) error {
 	ctx = client.WithCaller(ctx, b.Owner)

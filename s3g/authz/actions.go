@@ -41,7 +41,7 @@ var bucketActions = []string{
 	"s3:UpdateBucketMetadataJournalTableConfiguration",
 }
 
-// versioned has the names of actions on a version for those on the current version.
+// versioned maps actions on the current version to their counterparts on a specific version.
 var versioned = map[string]string{
 	"s3:DeleteObject": "s3:DeleteObjectVersion", "s3:DeleteObjectTagging": "s3:DeleteObjectVersionTagging",
 	"s3:GetObject": "s3:GetObjectVersion", "s3:GetObjectAcl": "s3:GetObjectVersionAcl",
@@ -49,7 +49,7 @@ var versioned = map[string]string{
 	"s3:PutObjectAcl": "s3:PutObjectVersionAcl", "s3:PutObjectTagging": "s3:PutObjectVersionTagging",
 }
 
-// WithVersion returns the name of an action if the request has a version id.
+// WithVersion returns the name of an action if the request carries a version id.
 func WithVersion(action string) string {
 	if v, ok := versioned[action]; ok {
 		return v

@@ -2,7 +2,7 @@ package authz
 
 import "github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 
-// cannedACLs has the grants of AWS's canned ACLs, without the owner's FULL_CONTROL. The ID
+// cannedACLs defines the grants of AWS's canned ACLs, without the owner's FULL_CONTROL. The ID
 // bucketOwner stands for the owner of the bucket that the object is in.
 var cannedACLs = map[string][]Grant{
 	"private":            nil,

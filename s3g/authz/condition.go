@@ -33,7 +33,7 @@ type condition struct {
 type operator struct {
 	test  func(policy, request string) bool
 	wild  bool                // the policy's values are patterns
-	check func(v string) bool // whether a policy can have the value; nil: any value
+	check func(v string) bool // whether a policy can contain the value; nil: any value
 	null  bool
 }
 

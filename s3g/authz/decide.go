@@ -13,7 +13,7 @@ const (
 	ObjectWriter         = "ObjectWriter"
 )
 
-// Bucket has the properties of a bucket that decisions depend on.
+// Bucket holds the properties of a bucket that decisions depend on.
 type Bucket struct {
 	Name, Owner           string
 	Grants                []Grant // nil: there is no ACL, so it is private
@@ -23,7 +23,7 @@ type Bucket struct {
 	Policy                *Policy // nil: none
 }
 
-// Object has the properties of an object that decisions depend on.
+// Object holds the properties of an object that decisions depend on.
 type Object struct {
 	Owner  string
 	Grants []Grant // nil: there is no ACL

@@ -248,7 +248,7 @@ func (p *Policy) Entities() map[Entity]bool {
 }
 
 // Bind replaces entities in a policy that was just parsed by those which they meant when the policy was stored.
-// ids has the text of both.
+// ids holds the text of both.
 func (p *Policy) Bind(ids map[string]string) {
 	for i := range p.statements {
 		who := p.statements[i].principals

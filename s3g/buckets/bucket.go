@@ -1,4 +1,4 @@
-// Package buckets has the operations on buckets and their settings, each in a file with the name of the setting.
+// Package buckets implements the operations on buckets and their settings, each in a file named after the setting.
 package buckets
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// Defaults has settings that apply to all buckets.
+// Defaults holds settings that apply to all buckets.
 type Defaults struct {
 	ObjectOwnership  string   `conf:"mini.s3g.object.ownership.default"`
 	RecreateConflict bool     `conf:"ozone.s3g.bucket.recreate.conflict"`
@@ -174,7 +174,7 @@ func addressLike(name string) bool {
 	return strings.Count(name, ".") == 3 && request.Digits(strings.ReplaceAll(name, ".", ""))
 }
 
-// HeadBucket handles HEAD of a bucket. The response always has the region. goofys first sends an
+// HeadBucket handles HEAD of a bucket. The response always contains the region. goofys first sends an
 // unsigned request. If the response has no region, goofys treats the bucket as public and does not
 // use its credentials.
 func (s *Service) HeadBucket(w http.ResponseWriter, r *request.Request, b client.Bucket) error {

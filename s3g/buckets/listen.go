@@ -21,7 +21,7 @@ const defaultPing = 10
 const checkListener = 5 * time.Second
 
 // ListenBucketNotification handles GET ?events, an operation of MinIO. The response does not end.
-// It has lines of JSON with the changes of the bucket from now on. The events come from om, so they
+// It consists of lines of JSON with the changes of the bucket from now on. The events come from om, so they
 // include changes that were made through other gateways. Lines without events show that the
 // connection works.
 func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {

@@ -83,7 +83,7 @@ func notificationRules(doc *s3xml.NotificationConfiguration) (*notification.Conf
 	return c, cmp.Or(errs...)
 }
 
-// checkNotification checks rule i, which has the filter, and compares it with those before it.
+// checkNotification checks rule i, with the given filter, and compares it with those before it.
 func checkNotification(c *notification.Config, i int, filter []s3xml.FilterRule) error {
 	r := c.Targets[i]
 	if r.Arn == "" || len(r.Events) == 0 {

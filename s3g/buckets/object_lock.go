@@ -31,7 +31,7 @@ func (s *Service) GetObjectLockConfiguration(w http.ResponseWriter, r *request.R
 }
 
 // PutObjectLockConfiguration handles PUT ?object-lock. It enables object lock permanently, and
-// sets the default retention of new versions, if the document has one.
+// sets the default retention of new versions, if the document contains one.
 func (s *Service) PutObjectLockConfiguration(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	lock, err := readObjectLock(r)
 	if err != nil {

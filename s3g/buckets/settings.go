@@ -36,7 +36,7 @@ func (s *Service) GetDocument(kind string, contentType []string, none *s3err.Err
 }
 
 // PutDocument returns the handler that sets the bucket's document of that kind. parse checks the document
-// of the request, which has at most limit bytes.
+// of the request, which is at most limit bytes long.
 func PutDocument[T interface{ Marshal() []byte }](
 	s *Service, kind string, limit int64, parse func([]byte) (T, error),
 ) request.Handler {

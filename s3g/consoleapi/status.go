@@ -1,4 +1,4 @@
-// Package consoleapi has the operations that the web console needs beyond S3 and IAM: the state of the cluster,
+// Package consoleapi implements the operations that the web console needs beyond S3 and IAM: the state of the cluster,
 // sizes and quotas, zip downloads, and signing in through an identity provider. They respond with JSON.
 package consoleapi
 

@@ -27,7 +27,7 @@ type archive struct {
 	keys   []string
 }
 
-// DownloadArchive handles POST ?ozone-zip. The form has these fields: key and prefix, which can be
+// DownloadArchive handles POST ?ozone-zip. The form contains these fields: key and prefix, which can be
 // repeated; folder, the prefix to remove from the names in the archive; name, the name of the file;
 // and check, which requests the size instead of the archive. The caller must be allowed to read all
 // of the objects. If an object cannot be read after the response has begun, the connection breaks.

@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// Request has the properties of a cross-origin request.
+// Request holds the properties of a cross-origin request.
 type Request struct {
 	Origin  string
 	Method  string

@@ -1,4 +1,4 @@
-// Package encryption encrypts and decrypts objects as requests and buckets say. Package sse has the format.
+// Package encryption encrypts and decrypts objects as requests and buckets say. Package sse defines the format.
 package encryption
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// MasterKeys has the settings of server-side encryption.
+// MasterKeys holds the settings of server-side encryption.
 type MasterKeys struct {
 	// ClusterKeys encrypt the data keys of SSE-S3. Without them, requests for SSE-S3 return 501.
 	ClusterKeys *sse.Keyring

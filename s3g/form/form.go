@@ -23,7 +23,7 @@ const (
 
 // Form is an upload form that has been read up to its file.
 type Form struct {
-	// File has the bytes of the file. It returns io.EOF only at the boundary of the form. Like
+	// File yields the bytes of the file. It returns io.EOF only at the boundary of the form. Like
 	// AWS, it ignores what follows the file.
 	File io.Reader
 
@@ -136,7 +136,7 @@ func baseName(path string) string {
 	return path[strings.LastIndexAny(path, `/\`)+1:]
 }
 
-// substitute replaces ${filename} in the fields, which have size bytes. Their limit also applies to the result.
+// substitute replaces ${filename} in the fields, which total size bytes. Their limit also applies to the result.
 func (f *Form) substitute(filename string, size int) error {
 	const variable = "${filename}"
 	for _, value := range f.values {

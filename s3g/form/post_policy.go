@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Policy has the expiry and the conditions of a form.
+// Policy holds the expiry and the conditions of a form.
 type Policy struct {
 	Expiration time.Time
 	// MinSize and MaxSize limit the size of the file, from content-length-range. The defaults are

@@ -78,7 +78,7 @@ func (p Proxies) Client(r *http.Request) Client {
 	if proto != "" {
 		c.TLS = strings.EqualFold(proto, "https")
 	}
-	if host != "" && !strings.EqualFold(hostname(host), hostname(r.Host)) { // otherwise r.Host has the port, too
+	if host != "" && !strings.EqualFold(hostname(host), hostname(r.Host)) { // otherwise r.Host includes the port, too
 		c.Host = host
 	}
 	return c

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Config has the settings of the front end. conf/settings.go describes those that have a key.
+// Config holds the settings of the front end. conf/settings.go describes those that have a key.
 type Config struct {
 	HTTPAddress string `conf:"ozone.s3g.http-address"` // port 0: any free port
 
@@ -14,7 +14,7 @@ type Config struct {
 	HTTPSAddress string `conf:"ozone.s3g.https-address"`
 	CertFile     string `conf:"mini.s3g.tls.cert.file"`
 	KeyFile      string `conf:"mini.s3g.tls.key.file"`
-	// ConsoleAddress is another address for the same requests. It has TLS if HTTPAddress is empty.
+	// ConsoleAddress is another address for the same requests. It uses TLS if HTTPAddress is empty.
 	ConsoleAddress string `conf:"mini.s3g.console.address"`
 
 	MaxInFlight  int           `conf:"mini.s3g.requests.max"`

@@ -7,7 +7,7 @@ import (
 )
 
 // framing records which headers of a request give the length of its body. net/http removes
-// Content-Length from a request that also has Transfer-Encoding, but a proxy in front of the
+// Content-Length from a request that also carries Transfer-Encoding, but a proxy in front of the
 // gateway may have used it, and take the rest of the body for another client's request.
 type framing struct {
 	mu       sync.Mutex // net/http reads ahead while a handler runs

@@ -1,4 +1,4 @@
-// Package frontend receives requests for the S3 gateway. It has the listeners, TLS, and the limits
+// Package frontend receives requests for the S3 gateway. It provides the listeners, TLS, and the limits
 // that protect the gateway from overload and from slow clients. It passes the requests to an
 // http.Handler. Apart from the form of error responses, it does not depend on S3.
 package frontend
@@ -19,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
 
-// Server has the S3 listeners, with and without TLS.
+// Server runs the S3 listeners, with and without TLS.
 type Server struct {
 	cfg          Config
 	log          zerolog.Logger

@@ -101,7 +101,7 @@ func (w *Writer) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// bodySize returns the size of the response's body. All responses with a body have its length.
+// bodySize returns the size of the response's body. All responses with a body state its length.
 func (w *Writer) bodySize() int64 {
 	if w.head {
 		return 0

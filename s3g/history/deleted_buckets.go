@@ -34,7 +34,7 @@ func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, 
 }
 
 // UndeleteBucket handles POST ?ozone-undelete=ID. The bucket comes back empty and under its name, because policies
-// depend on that. The response has the moment to which UndoChanges then brings back its objects.
+// depend on that. The response contains the moment to which UndoChanges then brings back its objects.
 func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	all, err := s.Store.ListDeletedBuckets(r.Context(), r.BucketRef(), s.Access.OwnBuckets(r))
 	if err != nil {

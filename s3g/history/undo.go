@@ -80,7 +80,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 }
 
 // allowStep decides whether the caller may read the version that a step brings back, and could write it with its
-// tags, ACL, lock and encryption. The audit log has the first denial.
+// tags, ACL, lock and encryption. The audit log records the first denial.
 func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.Moment, step *client.UndoStep) error {
 	if !s.Access.Secure {
 		return nil

@@ -11,7 +11,7 @@ import (
 // same user, or by changing one. The keys of other users are a matter of permissions alone: an administrator whose key
 // expires can create users that last.
 
-// AccessKeyDetails has the properties that access keys have on MinIO, but not on AWS.
+// AccessKeyDetails holds the properties that access keys have on MinIO, but not on AWS.
 type AccessKeyDetails struct {
 	Name, Description string    `json:",omitempty"`
 	Policy            string    `json:",omitempty"` // must also allow each action; "": no limit

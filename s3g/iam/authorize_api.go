@@ -185,7 +185,7 @@ func simulatePrincipalPolicy(c *call) (fields, error) {
 	})
 }
 
-// simulated has the condition keys of a simulated request.
+// simulated holds the condition keys of a simulated request.
 type simulated struct {
 	caller  *Caller
 	context map[string][]string

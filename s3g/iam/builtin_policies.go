@@ -8,7 +8,7 @@ import (
 )
 
 // awsPolicies returns the built-in policies by name: those of AWS that are useful for this store,
-// and those of MinIO. The latter have more actions than there, because AWS needs several where MinIO
+// and those of MinIO. The latter need more actions than there, because AWS needs several where MinIO
 // needs one.
 var awsPolicies = sync.OnceValue(func() map[string]*Policy {
 	all := map[string]*Policy{}

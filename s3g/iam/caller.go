@@ -281,7 +281,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	return &c
 }
 
-// limitOf returns the limit of a session with policies. AssumeRole without a role has the rules of MinIO,
+// limitOf returns the limit of a session with policies. AssumeRole without a role follows the rules of MinIO,
 // which has no bucket policies for users.
 func (s *State) limitOf(t *token) authz.Limit {
 	l := authz.Limit{Name: "policy of the session", Strict: t.Kind == userSession}

@@ -32,11 +32,11 @@ type SignInPage struct {
 	Scope    string // the scopes to request
 }
 
-// Code has the authorization code that an identity provider gave to the browser, and the values
+// Code holds the authorization code that an identity provider gave to the browser, and the values
 // that the browser used in its request.
 type Code struct{ Provider, Code, Verifier, Redirect string }
 
-// SignIn has the identity token of a person, and the roles that it can assume.
+// SignIn holds the identity token of a person, and the roles that it can assume.
 type SignIn struct {
 	Token   string
 	Session string // name of the person, for RoleSessionName
@@ -95,7 +95,7 @@ func scope(supported []string) string {
 	return strings.Join(slices.DeleteFunc(wanted, missing), " ")
 }
 
-// Redeem exchanges a code for an identity token. r has the condition keys of the request.
+// Redeem exchanges a code for an identity token. r provides the condition keys of the request.
 func (s *Service) Redeem(ctx context.Context, r *Request, code Code) (*SignIn, error) {
 	state, err := s.dir.State(ctx, 0)
 	if err != nil {

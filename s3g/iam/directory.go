@@ -1,4 +1,4 @@
-// Package iam has the users, groups, roles, policies and identity providers of AWS IAM, its query
+// Package iam implements the users, groups, roles, policies and identity providers of AWS IAM, its query
 // API, and the temporary credentials of STS.
 //
 // om stores one document for each entity. A Directory keeps all of them in memory and asks om for
@@ -38,7 +38,7 @@ const (
 	updateTimeout  = 20 * time.Second
 )
 
-// Directory has the current state of IAM. It is safe for concurrent use.
+// Directory holds the current state of IAM. It is safe for concurrent use.
 type Directory struct {
 	store   Store
 	now     func() time.Time

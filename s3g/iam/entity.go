@@ -65,7 +65,7 @@ type Identity struct {
 	Owner string `json:",omitempty"`
 
 	Trust string `json:",omitempty"` // of a role: who may assume it
-	// Trusted has the users and roles that Trust names, as Directory.Principals returns them.
+	// Trusted lists the users and roles that Trust names, as Directory.Principals returns them.
 	Trusted     map[string]string `json:",omitempty"`
 	Description string            `json:",omitempty"` // of a role
 	MaxSession  int               `json:",omitempty"` // of a role, in seconds

@@ -50,7 +50,7 @@ func accessDenied(format string, args ...any) error {
 	return fail(http.StatusForbidden, "AccessDenied", format, args...)
 }
 
-// codes has IAM's codes for errors of S3 about signatures and credentials.
+// codes maps S3 errors about signatures and credentials to IAM's codes.
 var codes = map[string]string{
 	"InvalidAccessKeyId": "InvalidClientTokenId", "InvalidToken": "InvalidClientTokenId",
 	"RequestTimeTooSkewed": "SignatureDoesNotMatch", "XAmzContentSHA256Mismatch": "SignatureDoesNotMatch",

@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// This file has what users, groups and roles have in common.
+// This file contains what users, groups and roles have in common.
 
 // nameOf returns the name of the user, group or role that the request names. Operations about the caller
 // need no UserName.

@@ -131,8 +131,8 @@ func (p *Provider) claimKeys(claims map[string]any) map[string][]string {
 	return keys
 }
 
-// tagsClaim has the session tags of a web identity: {"principal_tags": {KEY: [VALUE]}}. Providers without nested claims
-// have a claim tagsClaim/principal_tags/KEY for each tag.
+// tagsClaim carries the session tags of a web identity: {"principal_tags": {KEY: [VALUE]}}. Providers without nested
+// claims have a claim tagsClaim/principal_tags/KEY for each tag.
 const tagsClaim = "https://aws.amazon.com/tags"
 
 // tagsOf returns the session tags in a token. As on AWS, a tag has one value.
@@ -177,7 +177,7 @@ const maxFetchWaits = 50
 
 var errFetching = errors.New("too many requests wait for the identity provider")
 
-// fetched has the last response from a URL.
+// fetched holds the last response from a URL.
 type fetched struct {
 	turn    chan struct{} // has room for one request at a time
 	tried   time.Time

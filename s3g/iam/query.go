@@ -105,7 +105,7 @@ func unknownOperation(name, version string) error {
 	return fail(http.StatusBadRequest, "InvalidAction", "Could not find operation %s for version %s", name, version)
 }
 
-// tagging has the actions that operations also need if they set tags.
+// tagging lists the actions that operations also need if they set tags.
 var tagging = map[string]string{
 	"CreateUser": "iam:TagUser", "CreateRole": "iam:TagRole", "CreatePolicy": "iam:TagPolicy",
 	"CreateOpenIDConnectProvider": "iam:TagOpenIDConnectProvider",
@@ -140,7 +140,7 @@ func write(w http.ResponseWriter, status int, doc []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "text/xml")
 	h.Set("Content-Length", strconv.Itoa(len(doc)))
-	h.Set("Cache-Control", "no-store") // it may have a secret
+	h.Set("Cache-Control", "no-store") // it may contain a secret
 	h.Set("X-Amzn-Requestid", h.Get("X-Amz-Request-Id"))
 	w.WriteHeader(status)
 	_, _ = w.Write(doc) // fails only if the client has gone

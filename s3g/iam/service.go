@@ -18,7 +18,7 @@ type Service struct {
 	now        func() time.Time
 }
 
-// Config has the settings of a Service.
+// Config holds the settings of a Service.
 type Config struct {
 	RootAccessKey, RootSecretKey string // "": none
 	// SessionKey encrypts session tokens. All gateways need the same one. Without one, a session

@@ -135,7 +135,7 @@ func (s *State) add(d client.IAMDocument) {
 	}
 }
 
-// ownARN returns the ARN of a policy that a document names. Some documents have the partition or the account of AWS,
+// ownARN returns the ARN of a policy that a document names. Some documents use AWS's partition or account,
 // because the policy was attached with such an ARN.
 func ownARN(policy string) string {
 	parts := strings.SplitN(policy, ":", 6)

@@ -17,7 +17,7 @@ const (
 	dayStep = 5 * time.Minute
 )
 
-// Load has a value for each step, the oldest first.
+// Load holds a value for each step, the oldest first.
 type Load struct {
 	Seconds        int      // of a step
 	Requests       []uint64 // that ended in the step
@@ -121,7 +121,7 @@ type totals struct {
 // times counts requests by the time that they took.
 type times []bucket
 
-// bucket has the number of requests that took at most so many seconds.
+// bucket counts the requests that took at most a given number of seconds.
 type bucket struct {
 	seconds float64
 	count   uint64

@@ -117,7 +117,7 @@ func (s *Service) allowMoreNow(r *request.Request, on *request.Resource) error {
 }
 
 // appendEncrypter returns the encryption of bytes that are added to o. It uses the data key of o.
-// With SSE-C, the request must have the same customer key. With other encryptions, it may specify
+// With SSE-C, the request must provide the same customer key. With other encryptions, it may specify
 // the same one again.
 func (s *Service) appendEncrypter(r *request.Request, o *client.Object) (*encryption.Encrypter, error) {
 	spec, err := s.Encryption.ReadSpec(r)

@@ -90,7 +90,7 @@ func countHeader(h http.Header, name string, otherwise int) int {
 	return int(n)
 }
 
-// of returns the selected parts of o. As on AWS it always has the number of parts, but lists them
+// of returns the selected parts of o. As on AWS it always contains the number of parts, but lists them
 // only if they have checksums of which that of the object is composed.
 func (p partPage) of(o *client.Object) *s3xml.ObjectParts {
 	doc := &s3xml.ObjectParts{PartsCount: len(o.Parts)}

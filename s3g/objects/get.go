@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
-// GetObject handles GET of an object, or of a part of it. HEAD has the same headers.
+// GetObject handles GET of an object, or of a part of it. HEAD returns the same headers.
 func (s *Service) GetObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	return s.SendObject(w, r, on, http.StatusOK)
 }
@@ -104,7 +104,7 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	return o, v, nil
 }
 
-// setValidators sets the headers that a 304 response has too.
+// setValidators sets the headers that a 304 response includes too.
 func setValidators(h http.Header, o *client.Object) {
 	if o.ETag != "" {
 		h["Etag"] = []string{request.Quote(o.ETag)}

@@ -17,7 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// listing has the parameters that both versions of ListObjects have.
+// listing holds the parameters that both versions of ListObjects share.
 type listing struct {
 	client.ListOptions
 	encode func(string) string // encodes names as encoding-type specifies

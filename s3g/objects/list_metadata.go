@@ -14,7 +14,7 @@ import (
 )
 
 // listedMetadata returns the metadata and tags of o for an entry of a listing with metadata=true,
-// as MinIO does. The permission to list does not include them: entries have only what the caller
+// as MinIO does. The permission to list does not include them: entries contain only what the caller
 // could also read from the object.
 func (s *Service) listedMetadata(r *request.Request, on *request.Resource, b client.Bucket,
 	o *client.Object) (m s3xml.ListedMetadata, err error) {

@@ -21,7 +21,7 @@ const (
 	maxComplete = 4 << 20 // bytes of the document that lists them, with checksums
 )
 
-// CreateMultipartUpload handles POST ?uploads. The request has everything about the object except
+// CreateMultipartUpload handles POST ?uploads. The request contains everything about the object except
 // its bytes.
 func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	meta, err := request.ParseMeta(r)

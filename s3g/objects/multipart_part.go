@@ -60,7 +60,7 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 	request.SetEncryptionHeaders(h, up.Encryption)
 	h["Etag"] = []string{request.Quote(part.ETag)}
 	putChecksums(h, partChecksum(&part))
-	delete(h, "X-Amz-Checksum-Type") // AWS has it for objects only
+	delete(h, "X-Amz-Checksum-Type") // AWS offers it for objects only
 	return request.WriteEmpty(w)
 }
 

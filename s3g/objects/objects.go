@@ -1,4 +1,4 @@
-// Package objects has the operations on objects: GET is in get.go, PUT in put.go, and so on.
+// Package objects implements the operations on objects: GET is in get.go, PUT in put.go, and so on.
 package objects
 
 import (

@@ -21,7 +21,7 @@ const (
 )
 
 // RenameObject handles PUT ?renameObject. om renames the object in one step and keeps everything else.
-// AWS has the operation for directory buckets, which have no permissions for single operations. Here
+// AWS offers the operation for directory buckets, which have no permissions for single operations. Here
 // the caller needs those of a copy and of the deletion of the source, and that of an ACL that shares the object.
 func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	src, err := s.renameSource(r, on)

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// Classes has the schemes of erasure coding of storage classes. Objects of other classes are stored as their
+// Classes maps storage classes to erasure coding schemes. Objects of other classes are stored as their
 // bucket says.
 type Classes map[string]string
 

@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// claims has the properties of the body that the headers specify.
+// claims holds the properties of the body that the headers specify.
 type claims struct {
 	size       int64 // of the object; -1 if unknown
 	md5        []byte
@@ -99,7 +99,7 @@ func CheckHash(v string) error {
 	return err
 }
 
-// readSize reads the size of the object from the header that has it for this encoding.
+// readSize reads the size of the object from the header that holds it for this encoding.
 func (c *claims) readSize(r *http.Request) error {
 	if !c.chunked {
 		return nil
@@ -199,13 +199,13 @@ func tooLarge(size, limit int64) error {
 		WithField("MaxSizeAllowed", strconv.FormatInt(limit, 10))
 }
 
-// DescribesBody reports whether a header, in any case, has a checksum of the request body or
+// DescribesBody reports whether a header, in any case, contains a checksum of the request body or
 // names its algorithm. Presigned URLs are created before there is a body.
 func DescribesBody(header string) bool {
 	return byHeader(header) != nil || strings.EqualFold(header, "X-Amz-Sdk-Checksum-Algorithm")
 }
 
-// HasDigest reports whether h has a Content-MD5 or x-amz-checksum-* header, or announces a
+// HasDigest reports whether h contains a Content-MD5 or x-amz-checksum-* header, or announces a
 // checksum in the trailer. Some operations require one.
 func HasDigest(h http.Header) bool {
 	return h.Get("Content-Md5") != "" || byHeader(strings.TrimSpace(h.Get("X-Amz-Trailer"))) != nil ||

@@ -8,13 +8,13 @@ import (
 
 const (
 	// queued is how many reads can wait for a slow hash, so that the network is not blocked while
-	// MD5 has little CPU time.
+	// MD5 gets little CPU time.
 	queued    = 2
 	copySize  = 256 << 10 // size of the copies that go through a lane
 	promoteAt = 64 << 10  // larger bodies are hashed in lanes
 )
 
-// piece has the bytes of one read on their way through a lane.
+// piece holds the bytes of one read on their way through a lane.
 type piece struct {
 	bytes   []byte
 	release func()

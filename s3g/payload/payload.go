@@ -18,7 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Options has what Open cannot determine from the request.
+// Options holds what Open cannot determine from the request.
 type Options struct {
 	// Verifier checks the signatures of chunks and trailer in secure mode. If it is nil, they are
 	// not verified.

@@ -74,7 +74,7 @@ func (r *Request) Deny(reason string) *s3err.Error {
 	return s3err.AccessDenied
 }
 
-// Unrecorded returns a copy of r for decisions without which the request can go on. The logs do not have them.
+// Unrecorded returns a copy of r for decisions without which the request can go on. The logs do not record them.
 func (r *Request) Unrecorded() *Request {
 	unrecorded := *r
 	unrecorded.Record = new(Outcome)

@@ -58,7 +58,7 @@ func WriteCondition(h http.Header) (client.Condition, error) {
 }
 
 // DeleteCondition reads If-Match and the conditions on size and date (to the second), which AWS
-// has only for directory buckets.
+// offers only for directory buckets.
 func DeleteCondition(h http.Header) (c client.Condition, err error) {
 	if v := h["If-Match"]; v != nil {
 		if c.IfMatch = Etags(v); len(c.IfMatch) != 1 {

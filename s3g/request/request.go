@@ -1,4 +1,4 @@
-// Package request has the requests of S3: what their URL, headers and documents say, and how they are answered.
+// Package request represents S3 requests: what their URL, headers and documents say, and how they are answered.
 // It knows neither the store nor permissions.
 package request
 
@@ -25,7 +25,7 @@ import (
 // a body breaks the connection, so that no client takes a truncated body for a complete one.
 type Handler func(w http.ResponseWriter, r *Request, on *Resource) error
 
-// Request is an S3 request. Its context has the caller and the request id. It is complete before the decision: what
+// Request is an S3 request. Its context carries the caller and the request id. It is complete before the decision: what
 // is looked up for it is a Resource, and how it ends is an Outcome.
 type Request struct {
 	*http.Request
@@ -33,7 +33,7 @@ type Request struct {
 	// When it arrives.
 	ID       string // x-amz-request-id
 	Start    time.Time
-	Received *http.Request // unchanged; Request has the host that the client addressed
+	Received *http.Request // unchanged; Request holds the host that the client addressed
 	Client   forwarded.Client
 	Region   string             // of the gateway
 	Shed     prometheus.Counter // of refused requests
@@ -122,7 +122,7 @@ const (
 	Site                    // a page of the website of a bucket, which is in the host name
 )
 
-// Target has the properties of a request, besides the method, that the router compares with the
+// Target holds the properties of a request, besides the method, that the router compares with the
 // rows.
 type Target struct {
 	Level Level

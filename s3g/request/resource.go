@@ -42,7 +42,7 @@ func (r *Request) UploadRef(on *Resource) client.UploadRef {
 	return client.UploadRef{KeyRef: r.KeyRef(), ID: r.Query.Get("uploadId"), ExpectedOwner: r.ExpectedOwner(on)}
 }
 
-// Gives has what a request gives an object or a bucket, for the conditions of policies.
+// Gives holds what a request gives an object or a bucket, for the conditions of policies.
 type Gives struct {
 	Tags map[string]string
 	Lock *client.LockChange

@@ -92,7 +92,7 @@ func SetVersionHeader(h http.Header, o *client.Object) {
 }
 
 // SetNewVersionHeader sets x-amz-version-id in the response to a write. Unlike the response to a
-// read, it does not have the header for a null version.
+// read, it does not include the header for a null version.
 func SetNewVersionHeader(h http.Header, o *client.Object) {
 	if o.VersionID != "" {
 		SetVersionHeader(h, o)

@@ -16,7 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// byCode has the S3 error for each ozerr code. Other codes are InternalError.
+// byCode maps ozerr codes to S3 errors. Other codes are InternalError.
 var byCode = map[ozerr.Code]*s3err.Error{
 	ozerr.VolumeNotFound:      s3err.NoSuchBucket,
 	ozerr.BucketNotFound:      s3err.NoSuchBucket,
@@ -101,7 +101,7 @@ func locateError(r *Request, e *s3err.Error) *s3err.Error {
 		return e.WithField("BucketName", r.Bucket)
 	case s3err.NoObjectLock:
 		switch r.Operation() {
-		case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload": // AWS has another message for these
+		case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload": // AWS uses a different message for these
 			return e.With("Bucket is missing ObjectLockConfiguration")
 		}
 	case s3err.NoSuchVersion:

@@ -71,7 +71,7 @@ const MaxParameters = 4000
 
 // ParseQuery decodes a query or a form with at most limit parameters. It refuses invalid escapes and invalid UTF-8, so
 // that the gateway and the signer cannot interpret a query differently. Unlike url.ParseQuery it accepts
-// semicolons, as HTML 5 does: some links have response-content-disposition=attachment;filename=a.
+// semicolons, as HTML 5 does: some links contain response-content-disposition=attachment;filename=a.
 func ParseQuery(raw string, limit int) (url.Values, error) {
 	switch {
 	case raw == "":
@@ -98,7 +98,7 @@ func ParseQuery(raw string, limit int) (url.Values, error) {
 	return q, nil
 }
 
-// Presigned reports whether the URL has a signature, of version 4 or 2.
+// Presigned reports whether the URL carries a signature, of version 4 or 2.
 func Presigned(r *http.Request) bool {
 	query := r.URL.Query()
 	return query.Has("X-Amz-Signature") || query.Has("Signature")

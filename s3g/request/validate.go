@@ -35,8 +35,8 @@ func ValidText(s string) bool {
 	return utf8.ValidString(s) && !strings.Contains(s, "\uFFFE") && !strings.Contains(s, "\uFFFF")
 }
 
-// PlausibleBucket reports whether a bucket with that name could exist. Buckets created with
-// `ozone sh` may have capitals and underscores. CreateBucket allows fewer names
+// PlausibleBucket reports whether a bucket with that name could exist. Names given with
+// `ozone sh` may contain capitals and underscores. CreateBucket allows fewer names
 // (buckets.ValidName).
 func PlausibleBucket(name string) bool {
 	return len(name) >= 3 && len(name) <= 255 && !strings.ContainsFunc(name, otherThanName)
@@ -74,7 +74,7 @@ func PlausibleRegion(s string) bool {
 	return len(s) <= 63 && !strings.ContainsFunc(s, func(c rune) bool { return !LetterOrDigit(c) && c != '-' })
 }
 
-// otherThanName reports whether names of buckets and ids of versions cannot have the character.
+// otherThanName reports whether the character is allowed in neither bucket names nor version ids.
 func otherThanName(c rune) bool { return !LetterOrDigit(c) && c != '.' && c != '_' && c != '-' }
 
 // LetterOrDigit reports whether c is an ASCII letter or digit.
@@ -82,7 +82,7 @@ func LetterOrDigit(c rune) bool {
 	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
 }
 
-// Digits reports whether s has only digits. It is true for the empty string.
+// Digits reports whether s contains only digits. It is true for the empty string.
 func Digits(s string) bool {
 	return !strings.ContainsFunc(s, func(c rune) bool { return c < '0' || c > '9' })
 }

@@ -39,7 +39,7 @@ type PublicAccessBlockConfiguration struct {
 	RestrictPublicBuckets bool     `xml:"RestrictPublicBuckets"`
 }
 
-// OwnershipControls has the object ownership of a bucket in requests and responses.
+// OwnershipControls holds the object ownership of a bucket in requests and responses.
 type OwnershipControls struct {
 	XMLName xml.Name        `xml:"http://s3.amazonaws.com/doc/2006-03-01/ OwnershipControls"`
 	Rules   []OwnershipRule `xml:"Rule"`

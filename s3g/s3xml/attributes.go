@@ -13,7 +13,7 @@ type GetObjectAttributesResponse struct {
 	ObjectSize   *int64       `xml:"ObjectSize"`
 }
 
-// ObjectParts lists the parts of an object. It has only PartsCount if the parts have no
+// ObjectParts lists the parts of an object. It contains only PartsCount if the parts have no
 // checksums.
 type ObjectParts struct {
 	IsTruncated          *bool        `xml:"IsTruncated"`

@@ -32,7 +32,7 @@ func Unmarshal(body []byte, v any) error {
 // maxList is the length of a List.
 const maxList = 1000
 
-// List is a list in a document that is parsed before its sender is known. It has at most 1000 elements, as on
+// List is a list in a document that is parsed before its sender is known. It contains at most 1000 elements, as on
 // AWS. Otherwise a document of 2 MiB could need ten times as much memory.
 type List[T any] []T
 

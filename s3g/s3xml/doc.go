@@ -1,4 +1,4 @@
-// Package s3xml encodes and decodes the XML documents of S3. It has a struct for every request and
+// Package s3xml encodes and decodes the XML documents of S3. It defines a struct for every request and
 // response body.
 //
 // Struct fields are in AWS's element order and have encoding/xml tags, which the encoder of this

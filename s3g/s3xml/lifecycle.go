@@ -22,7 +22,7 @@ type LifecycleRule struct {
 	AbortIncompleteMultipartUpload *AbortIncompleteUploads `xml:"AbortIncompleteMultipartUpload"`
 }
 
-// LifecycleFilter has at most one element.
+// LifecycleFilter contains at most one element.
 type LifecycleFilter struct {
 	LifecycleConditions
 	And *LifecycleConditions `xml:"And"` // has two elements or more

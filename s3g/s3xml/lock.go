@@ -10,12 +10,12 @@ type ObjectLockConfiguration struct {
 	Rule              *ObjectLockRule `xml:"Rule"`
 }
 
-// ObjectLockRule has the default retention of new objects.
+// ObjectLockRule holds the default retention for new objects.
 type ObjectLockRule struct {
 	DefaultRetention *DefaultRetention `xml:"DefaultRetention"`
 }
 
-// DefaultRetention has either Days or Years.
+// DefaultRetention contains either Days or Years.
 type DefaultRetention struct {
 	Mode  string `xml:"Mode,omitempty"`
 	Days  *int   `xml:"Days"`

@@ -17,7 +17,7 @@ type LoggingEnabled struct {
 	KeyFormat    *TargetObjectKeyFormat `xml:"TargetObjectKeyFormat"`
 }
 
-// TargetObjectKeyFormat is the form of the keys of the log. It has one of the two elements. Simple is the
+// TargetObjectKeyFormat is the form of the keys of the log. It contains one of the two elements. Simple is the
 // form without folders.
 type TargetObjectKeyFormat struct {
 	Simple      *struct{}          `xml:"SimplePrefix"`

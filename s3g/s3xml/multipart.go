@@ -27,7 +27,7 @@ type CompleteMultipartUpload struct {
 	Parts   []CompletedPart `xml:"Part"`
 }
 
-// CompletedPart identifies a part. ETag may have quotes. The pointers are nil if the element is
+// CompletedPart identifies a part. ETag may be quoted. The pointers are nil if the element is
 // missing.
 type CompletedPart struct {
 	PartNumber *int    `xml:"PartNumber"`

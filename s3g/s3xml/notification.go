@@ -21,7 +21,7 @@ type NotificationRule struct {
 	Filter   NotificationFilter `xml:"Filter,omitempty"`
 }
 
-// NotificationFilter selects objects by their keys. It has a rule for the prefix, the suffix, or both.
+// NotificationFilter selects objects by their keys. It contains a rule for the prefix, the suffix, or both.
 type NotificationFilter struct {
 	Rules []FilterRule `xml:"S3Key>FilterRule"`
 }

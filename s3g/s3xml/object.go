@@ -81,13 +81,13 @@ func (c *Contents) appendTo(b []byte) []byte {
 	return planOf(reflect.TypeFor[ListedMetadata]()).append(b, reflect.ValueOf(c.ListedMetadata))
 }
 
-// ListedMetadata has the elements that MinIO adds to an entry of a listing with metadata=true.
+// ListedMetadata holds the elements that MinIO adds to an entry of a listing with metadata=true.
 type ListedMetadata struct {
 	UserMetadata *UserMetadata `xml:"UserMetadata"`
 	UserTags     string        `xml:"UserTags,omitempty"` // as in a query
 }
 
-// UserMetadata has an element for each header.
+// UserMetadata contains an element for each header.
 type UserMetadata struct {
 	Headers []MetadataHeader `xml:",any"`
 }
@@ -151,7 +151,7 @@ type CopyObjectResult struct {
 	Checksums
 }
 
-// Checksums has the checksum elements that several documents have, with AWS's names. Use Set to
+// Checksums contains the checksum elements that several documents share, with AWS's names. Use Set to
 // set them.
 type Checksums struct {
 	ChecksumCRC32     string `xml:"ChecksumCRC32,omitempty"`

@@ -39,13 +39,13 @@ type RoutingRule struct {
 	Redirect  *RoutingRedirect  `xml:"Redirect"`
 }
 
-// RoutingCondition has one or two conditions, which must both be met.
+// RoutingCondition contains one or two conditions, which must both be met.
 type RoutingCondition struct {
 	KeyPrefixEquals             *string `xml:"KeyPrefixEquals"`
 	HTTPErrorCodeReturnedEquals *int    `xml:"HttpErrorCodeReturnedEquals"`
 }
 
-// RoutingRedirect has the parts of the URL that change.
+// RoutingRedirect holds the parts of the URL that change.
 type RoutingRedirect struct {
 	Protocol             string  `xml:"Protocol,omitempty"`
 	HostName             string  `xml:"HostName,omitempty"`

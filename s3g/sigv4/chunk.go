@@ -22,12 +22,12 @@ func (a Auth) ChunkSigner(secret string) *ChunkSigner {
 	return &ChunkSigner{auth: a, key: a.Scope.signingKey(secret), previous: a.Signature}
 }
 
-// Chunk checks the signature of a chunk whose data has the SHA-256 sum.
+// Chunk checks the signature of a chunk whose data has the given SHA-256 sum.
 func (c *ChunkSigner) Chunk(sum []byte, signature string) error {
 	return c.check("AWS4-HMAC-SHA256-PAYLOAD", EmptySHA256+"\n"+hex.EncodeToString(sum), signature)
 }
 
-// Trailer checks the signature of the trailer, whose canonical lines have the SHA-256 sum.
+// Trailer checks the signature of the trailer, whose canonical lines have the given SHA-256 sum.
 func (c *ChunkSigner) Trailer(sum []byte, signature string) error {
 	return c.check("AWS4-HMAC-SHA256-TRAILER", hex.EncodeToString(sum), signature)
 }

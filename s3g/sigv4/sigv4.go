@@ -60,7 +60,7 @@ func (s Scope) String() string {
 	return s.Date + "/" + s.Region + "/" + s.Service + "/" + terminator
 }
 
-// Auth has the properties of a request's signature.
+// Auth holds the properties of a request's signature.
 type Auth struct {
 	Kind          Kind
 	AccessKey     string   // "" for Anonymous
@@ -88,7 +88,7 @@ func ParseQueryAPI(r *http.Request, now time.Time, bodyHash string) (Auth, error
 	return parse(r, now, Auth{bodyHash: bodyHash})
 }
 
-// parse parses the signature. rules has the fields that say which API the request is for.
+// parse parses the signature. rules holds the fields that say which API the request is for.
 func parse(r *http.Request, now time.Time, rules Auth) (Auth, error) {
 	header := r.Header.Get("Authorization")
 	query := querySigned(r.URL.RawQuery)

@@ -61,7 +61,7 @@ func Decrypt(open func(off, n int64) io.ReadCloser, key DataKey, chunk int64, pa
 }
 
 // storedEnd returns the offset in the stored bytes, counted from the start of parts, of the end
-// of the chunk that has the byte before end.
+// of the chunk that contains the byte before end.
 func storedEnd(parts []Part, chunk, end int64) (stored int64, ok bool) {
 	for _, p := range parts {
 		if end <= p.Size {

@@ -59,7 +59,7 @@ func (e *Encrypter) seal(dst []byte) []byte {
 	return out
 }
 
-// fill reads until plain has a chunk and one more byte, or everything that is left. It returns
+// fill reads until plain holds a chunk and one more byte, or everything that is left. It returns
 // io.EOF if nothing is left.
 func (e *Encrypter) fill() error {
 	for empty := 0; !e.ended && e.have <= Chunk; {

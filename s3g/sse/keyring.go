@@ -27,7 +27,7 @@ const (
 // keyring.
 var ErrUnknownKey = errors.New("sse: no cluster key of that id")
 
-// Keyring has the keys of the cluster. The first one wraps the data keys of new objects; all of
+// Keyring holds the keys of the cluster. The first one wraps the data keys of new objects; all of
 // them can unwrap. To rotate keys, add a new first one. Existing objects keep their wrapped keys
 // until they are copied.
 type Keyring struct {

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// VaultConfig has the settings for the transit engine of a HashiCorp Vault (or OpenBao).
+// VaultConfig holds the settings for the transit engine of a HashiCorp Vault (or OpenBao).
 type VaultConfig struct {
 	Address   string // URL, as VAULT_ADDR
 	Mount     string // path of the transit engine, by default "transit"
@@ -64,7 +64,7 @@ var keyName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$`)
 
 // Wrap encrypts key with the key keyID, "" for the default one. keyID may also be an ARN or an alias in AWS's
 // form: only the part after the last slash is used. encryptionContext, "" for none, is authenticated with the
-// wrapped key: Unwrap needs the same one. The result also has the id of the key for clients and for Unwrap.
+// wrapped key: Unwrap needs the same one. The result also contains the id of the key for clients and for Unwrap.
 func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) ([]byte, string, error) {
 	keyID = cmp.Or(keyID, v.cfg.Key)
 	response, err := v.call(ctx, "encrypt", keyID, vaultRequest{

@@ -1,4 +1,4 @@
-// Package storage has the interface of the store behind the gateway.
+// Package storage defines the interface of the store behind the gateway.
 package storage
 
 import (
@@ -27,7 +27,7 @@ type Cluster interface {
 }
 
 // The interfaces below are parts of *client.Client. All methods are safe for concurrent use and
-// return ozerr errors. ctx has the caller and the request id (client.WithCaller,
+// return ozerr errors. ctx carries the caller and the request id (client.WithCaller,
 // rpc.WithRequestID).
 
 // Buckets creates, finds and deletes buckets.

@@ -1,5 +1,5 @@
-// Package veeam has Veeam's Smart Object Storage API (SOSAPI). It consists of two documents that backup programs can
-// read from every bucket: what the store supports, and how much space there is.
+// Package veeam implements Veeam's Smart Object Storage API (SOSAPI). It consists of two documents that backup programs
+// can read from every bucket: what the store supports, and how much space there is.
 package veeam
 
 import (

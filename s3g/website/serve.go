@@ -88,7 +88,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, on *request.R
 
 // missingPage responds to a request for a page that does not exist or is not public. As on AWS, it
 // redirects to the folder with that name if there is one, or as a routing rule for the error says.
-// Otherwise it sends the error page. The audit log has only the decision on the missing page.
+// Otherwise it sends the error page. The audit log records only the decision on the missing page.
 func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, b client.Bucket, config *Config,
 	asked Request, failed *s3err.Error) error {
 	public := failed.Status/100 == 4

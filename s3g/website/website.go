@@ -118,7 +118,7 @@ func value(s *string) string {
 	return *s
 }
 
-// Request has the properties of a request that redirects depend on.
+// Request holds the properties of a request that redirects depend on.
 type Request struct {
 	Scheme, Host string
 	Key          string // the decoded path without its first slash
@@ -199,7 +199,7 @@ func redirect(r *s3xml.RoutingRule, q Request) Redirect {
 	return Redirect{status, q.location(to.Protocol, to.HostName, path)}
 }
 
-// location returns the URL of a path, which can have a query or a fragment of its own: single-page
+// location returns the URL of a path, which can include a query or a fragment of its own: single-page
 // applications redirect to "#!/".
 func (q Request) location(scheme, host, path string) string {
 	to := cmp.Or(scheme, q.Scheme) + "://" + cmp.Or(host, q.Host) + "/" + strings.TrimPrefix(path, "/")

@@ -13,7 +13,7 @@ type Piece struct {
 	Length uint32
 }
 
-// Manifest has the location and the checksums of a committed block.
+// Manifest contains the location and the checksums of a committed block.
 type Manifest struct {
 	Length uint64
 	CRC    uint32

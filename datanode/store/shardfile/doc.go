@@ -2,7 +2,7 @@
 //
 // The blocks of the container, in order of their ids and with nothing between them, are its stream.
 // The stream is filled up with zeros and cut into k data shards of equal length. m parity shards are
-// calculated from these with the Reed-Solomon code of package erasure. A file has one shard, and all
+// calculated from these with the Reed-Solomon code of package erasure. A file holds one shard, and all
 // the metadata. It never changes.
 //
 //	header       4096 bytes
@@ -11,7 +11,7 @@
 //	block sums   for each block of more than one unit: the CRC32C of each unit, then the CRC32C of these
 //	shard sums   for each of the k+m shards: the CRC32C of each unit
 //
-// A unit has 256 KiB. The last three sections are the metadata, and are the same in all files.
+// A unit is 256 KiB. The last three sections are the metadata, and are the same in all files.
 //
 // Header, version 1, little-endian:
 //
@@ -32,7 +32,7 @@
 //	76  meta crc    4  CRC32C of the metadata
 //	80  zeros
 //
-// A row of the index has three unsigned varints: the difference between the block's id and the previous
+// A row of the index contains three unsigned varints: the difference between the block's id and the previous
 // one, the number of unused bytes in the stream before the block, and its length. Its CRC32C follows.
 // Bytes are unused where a block was deleted while the container was encoded.
 package shardfile

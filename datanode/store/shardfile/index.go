@@ -24,7 +24,7 @@ type Block struct {
 // End returns the offset in the stream after the block.
 func (b Block) End() uint64 { return b.Offset + b.Length }
 
-// sumsLen returns how many bytes the block has in the block sums.
+// sumsLen returns how many bytes the block takes up in the block sums.
 func (b Block) sumsLen() uint64 {
 	if b.Length <= format.Unit {
 		return 0

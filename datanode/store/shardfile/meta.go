@@ -27,7 +27,7 @@ func (m *Builder) Add(b Block, sums []uint32) {
 	}
 }
 
-// Finish returns the metadata, and sets its lengths and checksums in h. shards has the checksums of the
+// Finish returns the metadata, and sets its lengths and checksums in h. shards holds the checksums of the
 // units of each shard.
 func (m *Builder) Finish(h *Header, shards [][]uint32) []byte {
 	meta := format.AppendSums(slices.Concat(m.rows, m.sums), slices.Concat(shards...)...)

@@ -103,7 +103,7 @@ func sortedNames(a, b map[string]*memNode) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// clone copies n. With rng, the copy has the state after a power loss.
+// clone copies n. With rng, the copy is what a power loss would leave.
 func (n *memNode) clone(rng *rand.Rand) *memNode {
 	n.mu.RLock()
 	defer n.mu.RUnlock()

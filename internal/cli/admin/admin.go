@@ -1,4 +1,4 @@
-// Package admin has the commands of "ozone admin", which manage datanodes, containers and oms.
+// Package admin provides the commands of "ozone admin", which manage datanodes, containers and oms.
 package admin
 
 import (

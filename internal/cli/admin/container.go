@@ -95,7 +95,7 @@ func containerIDs(args []string) ([]uint64, error) {
 	return ids, nil
 }
 
-// containerJSON has Ozone's field names where Ozone has the field.
+// containerJSON uses Ozone's field names where Ozone has the field.
 type containerJSON struct {
 	State             string               `json:"state"`
 	StateEnterTime    cli.Time             `json:"stateEnterTime"`

@@ -61,7 +61,7 @@ func newDatanodeListCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// addFlags defines the flags that printTopology has too.
+// addFlags defines the flags that printTopology uses too.
 func (o *datanodeListOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.state, "node-state", "", "only nodes in this `state`: HEALTHY, STALE or DEAD")
 	f.StringVar(&o.opState, "operational-state", "", "only nodes in this operational `state`, such as IN_SERVICE")
@@ -111,7 +111,7 @@ func hostOf(address string) string {
 	return address
 }
 
-// datanodeJSON has Ozone's field names where Ozone has the field.
+// datanodeJSON uses Ozone's field names where Ozone has the field.
 type datanodeJSON struct {
 	ID                   string   `json:"id"`
 	HostName             string   `json:"hostName"`

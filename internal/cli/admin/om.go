@@ -31,7 +31,7 @@ func newOMAdminCommand(s *cli.Session) *cobra.Command {
 		newOMRestoreCommand(s),
 		newOMRecoverCommand(s),
 	)
-	cmd.Aliases = []string{"scm"} // om has the duties of SCM
+	cmd.Aliases = []string{"scm"} // om takes on the duties of SCM
 	return cmd
 }
 

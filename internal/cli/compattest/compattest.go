@@ -1,4 +1,4 @@
-// Package compattest has the commands that users of Apache Ozone, MinIO and AWS type out of habit. Tests run
+// Package compattest lists the commands that users of Apache Ozone, MinIO and AWS type out of habit. Tests run
 // them: each works here as it does there, or fails with an error that says what to do instead.
 package compattest
 

@@ -1,4 +1,4 @@
-// Package config has the commands "ozone getconf" and "ozone genconf".
+// Package config provides the commands "ozone getconf" and "ozone genconf".
 package config
 
 import (

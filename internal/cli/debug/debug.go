@@ -1,4 +1,4 @@
-// Package debug has "ozone debug", which shows what the servers have stored, as JSON lines.
+// Package debug provides "ozone debug", which shows what the servers have stored, as JSON lines.
 package debug
 
 import (

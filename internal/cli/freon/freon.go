@@ -1,4 +1,4 @@
-// Package freon has the commands of "ozone freon", which generate load. Their names are Ozone's. Each
+// Package freon provides the commands of "ozone freon", which generate load. Their names are Ozone's. Each
 // generator is a load.Task, which load.Run repeats.
 package freon
 

@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// keyLoad has the flags of a generator that uses the client.
+// keyLoad holds the flags of a generator that uses the client.
 type keyLoad struct {
 	loadOptions
 	client.BucketRef

@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli/freon/load"
 )
 
-// tree has the flags of randomkeys. It numbers the volumes, buckets and keys that they describe.
+// tree holds the flags of randomkeys. It numbers the volumes, buckets and keys that they describe.
 type tree struct {
 	volumes, buckets, keys int64 // total; per volume; per bucket
 	size                   int64

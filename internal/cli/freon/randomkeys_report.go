@@ -44,7 +44,7 @@ func (r *treeReport) print(w io.Writer, t *tree) error {
 	return err
 }
 
-// randomKeysJSON has Ozone's field names.
+// randomKeysJSON uses Ozone's field names.
 type randomKeysJSON struct {
 	Status             string `json:"status"`
 	NumOfThreads       int    `json:"numOfThreads"`

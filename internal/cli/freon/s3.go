@@ -26,7 +26,7 @@ const s3CredentialsHelp = `
 Access key and secret come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The default is
 "freon", which works in open mode.`
 
-// s3Load has the flags of a generator that uses the S3 gateway.
+// s3Load holds the flags of a generator that uses the S3 gateway.
 type s3Load struct {
 	loadOptions
 	endpoint string
@@ -83,7 +83,7 @@ func newS3BucketLoadCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// s3KeyLoad has the flags of s3kg.
+// s3KeyLoad holds the flags of s3kg.
 type s3KeyLoad struct {
 	s3Load
 	bucket    string

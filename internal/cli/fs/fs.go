@@ -1,4 +1,4 @@
-// Package fs has "ozone fs", which works with keys as "hadoop fs" does with files: the same verbs,
+// Package fs provides "ozone fs", which works with keys as "hadoop fs" does with files: the same verbs,
 // output and exit codes. A folder is a common prefix of some keys that ends with a slash. An empty key
 // that ends with a slash is an empty folder, as for other S3 clients.
 package fs
@@ -119,7 +119,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		Use:                "fs -<verb> [flags] [path...]",
 		Short:              "Work with keys as with files, with the verbs of \"hadoop fs\"",
 		Long:               strings.TrimRight(help.String(), "\n"),
-		DisableFlagParsing: true, // these flags have one dash
+		DisableFlagParsing: true, // these flags use one dash
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at := verbIndex(args, cmd.Root().PersistentFlags())
 			if err := cmd.Root().PersistentFlags().Parse(args[:at]); err != nil {

@@ -78,7 +78,7 @@ func (p place) child(name string) place {
 	return p
 }
 
-// parent returns the folder that has this place in it.
+// parent returns the folder that contains this place.
 func (p place) parent() place {
 	switch {
 	case p.Key != "":

@@ -1,4 +1,4 @@
-// Package local has the commands of "ozone local". The cluster itself is in internal/localcluster.
+// Package local provides the commands of "ozone local". The cluster itself is in internal/localcluster.
 package local
 
 import (

@@ -28,7 +28,7 @@ func newManCommand() *cobra.Command {
 			if built, err := time.Parse(time.RFC3339, v.Built); err == nil {
 				header.Date = &built
 			}
-			cmd.Root().DisableAutoGenTag = true // the same version has the same pages
+			cmd.Root().DisableAutoGenTag = true // the same version produces the same pages
 			toMarkdown(cmd.Root())
 			return doc.GenManTree(cmd.Root(), header, args[0])
 		},

@@ -1,4 +1,4 @@
-// Package s3 has the commands of "ozone s3", which manage S3 users and their secrets, and import
+// Package s3 provides the commands of "ozone s3", which manage S3 users and their secrets, and import
 // buckets from other S3 stores.
 package s3
 

@@ -19,7 +19,7 @@ type aclJSON struct {
 	ACLList  []string `json:"aclList"`
 }
 
-// rights has Ozone's names for the permissions of S3.
+// rights lists Ozone's names for the permissions of S3.
 func rights(permission string) []string {
 	switch permission {
 	case "READ":

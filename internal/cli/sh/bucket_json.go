@@ -5,7 +5,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 )
 
-// bucketJSON has Ozone's field names.
+// bucketJSON uses Ozone's field names.
 type bucketJSON struct {
 	Metadata          map[string]string    `json:"metadata"`
 	VolumeName        string               `json:"volumeName"`

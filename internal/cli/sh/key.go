@@ -76,7 +76,7 @@ func newKeyDeleteCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-// keyJSON has Ozone's field names. As in Ozone, the ETag is part of the metadata.
+// keyJSON uses Ozone's field names. As in Ozone, the ETag is part of the metadata.
 type keyJSON struct {
 	VolumeName        string               `json:"volumeName"`
 	BucketName        string               `json:"bucketName"`

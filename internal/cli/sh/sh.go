@@ -1,4 +1,4 @@
-// Package sh has the commands of "ozone sh", which work with volumes, buckets and keys.
+// Package sh provides the commands of "ozone sh", which work with volumes, buckets and keys.
 package sh
 
 import (

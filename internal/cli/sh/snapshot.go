@@ -100,7 +100,7 @@ func newSnapshotInfoCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-// snapshotJSON has Ozone's field names.
+// snapshotJSON uses Ozone's field names.
 type snapshotJSON struct {
 	VolumeName     string   `json:"volumeName"`
 	BucketName     string   `json:"bucketName"`

@@ -161,7 +161,7 @@ func deleteBuckets(ctx context.Context, volume string, threads int, c cli.Cluste
 	return nil
 }
 
-// volumeJSON has Ozone's field names. Volumes have no access control lists.
+// volumeJSON uses Ozone's field names. Volumes have no access control lists.
 type volumeJSON struct {
 	Metadata         map[string]string `json:"metadata"`
 	Name             string            `json:"name"`

@@ -20,7 +20,7 @@ type Handlers struct{ *objects.Service }
 // IsImport reports whether a request copies a version, or a change of it, from another store.
 func IsImport(h http.Header) bool { return h.Get(api.ReplicationHeader) == "true" }
 
-// original has the properties of the original version that an imported version keeps.
+// original holds the properties of the original version that an imported version keeps.
 type original struct {
 	modified time.Time
 	etag     string

@@ -20,7 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// Store is a store that also has the objects of an import's source that have not been copied yet. An
+// Store is a store that also serves the objects of an import's source that have not been copied yet. An
 // object that was deleted here has a delete marker, so it is no longer read from the source.
 //
 // The gateway reads the source with the key of its operator. In secure mode this is therefore limited to
@@ -32,7 +32,7 @@ type Store struct {
 	Secure bool
 }
 
-// reads returns the bucket, and whether it also has the objects of the source.
+// reads returns the bucket, and whether it also serves the objects of the source.
 func (s Store) reads(ctx context.Context, ref client.BucketRef,
 	expectedOwner string) (client.Bucket, bool, error) {
 	if !s.Source.Has(ref.Bucket) {
@@ -42,8 +42,8 @@ func (s Store) reads(ctx context.Context, ref client.BucketRef,
 	return b, err == nil && (!s.Secure || b.Owner == identity.Account), err
 }
 
-// GetObject implements storage.Objects. An object of the source belongs to the owner of the bucket and has the
-// Generation 0.
+// GetObject implements storage.Objects. An object of the source belongs to the owner of the bucket
+// and has Generation 0.
 func (s Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
 	here, missing := s.Store.GetObject(ctx, ref, expectedOwner)
 	if !errors.Is(missing, ozerr.KeyNotFound) || here.DeleteMarker || ref.VersionID != "" || !cleanPath(ref.Key) {

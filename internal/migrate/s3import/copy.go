@@ -22,7 +22,7 @@ import (
 // errChanged means that the object, here or at the source, has changed since it was listed.
 var errChanged = errors.New("the object changes faster than it can be copied")
 
-// versions adds versions to a key. This store sorts them by date. here has the existing versions.
+// versions adds versions to a key. This store sorts them by date. here lists the existing versions.
 func (b *bucketImport) versions(ctx context.Context, key string, missing, here []version) error {
 	for _, v := range missing {
 		c := copied{key: key, version: v}
@@ -129,7 +129,7 @@ func isMD5(etag string) bool {
 var errNoDigest = errors.New("the source has no digest of the object")
 
 // whole copies an object with one GET and one PUT. The destination compares the content with the
-// digest that the source has of it.
+// source's digest of it.
 func (b *bucketImport) whole(ctx context.Context, c copied) error {
 	resp, err := b.get(ctx, http.MethodGet, c, url.Values{}, http.Header{})
 	if err != nil {

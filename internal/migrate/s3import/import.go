@@ -57,7 +57,7 @@ type Problem struct {
 	Bucket, Key string // the Key is "" if it is about the bucket
 	Setting     string // of the bucket; "" if it is not about one
 	Reason      string
-	Permanent   bool // the import is complete without it: this store cannot have it, or keeps its own
+	Permanent   bool // the import is complete without it: this store cannot represent it, or keeps its own
 }
 
 func (p Problem) String() string {

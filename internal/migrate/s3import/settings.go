@@ -74,7 +74,7 @@ func (b *bucketImport) copySetting(ctx context.Context, name string) {
 	b.reportSetting(ctx, name, err)
 }
 
-// keeps reports whether an existing bucket has the setting already. If it has another one, the error is errDiffers.
+// keeps reports whether an existing bucket already has the setting. If it has a different one, the error is errDiffers.
 func (b *bucketImport) keeps(ctx context.Context, name string, doc []byte) (bool, error) {
 	if b.created || b.Overwrite {
 		return false, nil

@@ -185,7 +185,7 @@ type version struct {
 	id       string // "" in a bucket without versions
 	etag     string
 	size     int64
-	modified time.Time // listings may have fractions of a second, headers do not
+	modified time.Time // listings may include fractions of a second, headers do not
 	marker   bool
 }
 

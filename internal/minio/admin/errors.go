@@ -22,7 +22,7 @@ var errVersion = &s3err.Error{
 var errOpen = s3err.InvalidRequest.With("The store is in open mode: any access key may do everything, " +
 	"and users have no secrets. Turn on secure mode (ozone.security.enabled=true) to manage users.")
 
-// codes has MinIO's codes for errors of IAM. NoSuchEntity depends on what is missing.
+// codes maps IAM errors to MinIO's codes. NoSuchEntity depends on what is missing.
 var codes = map[string]string{
 	"NoSuchEntity": "XMinioAdminNoSuchUser", "MalformedPolicyDocument": "XMinioMalformedIAMPolicy",
 	"EntityAlreadyExists": "XMinioAdminResourceAlreadyExists", "DeleteConflict": "XMinioAdminResourceInUse",

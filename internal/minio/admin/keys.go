@@ -153,7 +153,7 @@ func updateKey(c *call) (task, error) {
 	}, err
 }
 
-// keyUpdate has the properties of an access key that change.
+// keyUpdate holds the properties of an access key that change.
 type keyUpdate struct {
 	NewPolicy               json.RawMessage
 	NewSecretKey, NewStatus string

@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// metricsPaths are the paths at which MinIO has metrics. Here all have the same ones.
+// metricsPaths are the paths at which MinIO serves metrics. Here they all serve the same ones.
 var metricsPaths = map[string]bool{
 	"/minio/v2/metrics/cluster": true, "/minio/v2/metrics/node": true, "/minio/v2/metrics/bucket": true,
 	"/minio/v2/metrics/resource": true,

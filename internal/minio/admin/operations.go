@@ -14,8 +14,8 @@ type operation struct {
 	// depend on the request.
 	needs []string
 	alias string // of the needs: MinIO's name of the operation in policies
-	// before are the actions of which the caller needs one before parse decrypts the document, which has the names of
-	// what the request is about.
+	// before are the actions of which the caller needs one before parse decrypts the document, which contains the names
+	// of what the request is about.
 	before []string
 	// parse reads the parameters, sets the user, group or policy that they name in the form of IAM,
 	// and returns the task. The task runs only if the caller has the permissions.

@@ -120,7 +120,7 @@ const (
 )
 
 // maxBody returns the largest size of a request, in bytes. Imports are large, so the error is AccessDenied if the
-// caller cannot have the right to one.
+// caller cannot be entitled to one.
 func (c *call) maxBody(name string, op *operation) (int64, error) {
 	switch {
 	case op.parse == nil || !strings.HasPrefix(name, "import-"):
@@ -150,6 +150,6 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	if err != nil {
 		return err
 	}
-	w.Header()["Cache-Control"] = []string{"no-store"} // it may have a secret
+	w.Header()["Cache-Control"] = []string{"no-store"} // it may contain a secret
 	return request.WriteDocument(w, cmp.Or(op.status, http.StatusOK), []string{contentType}, body)
 }

@@ -93,7 +93,7 @@ func (s *followers) add(o *request.Outcome) {
 	}
 }
 
-// ofS3 is the number that MinIO's clients have for requests to S3.
+// ofS3 is the number that MinIO's clients use for requests to S3.
 const ofS3 = 4
 
 // traced returns a request in the form of MinIO's API, without secrets.

@@ -1,4 +1,4 @@
-// Package api has what clients and servers of MinIO's admin API have in common: requests, their encryption, and the
+// Package api defines what clients and servers of MinIO's admin API have in common: requests, their encryption, and the
 // zip files in which users and the settings of buckets are exported.
 package api
 
@@ -33,7 +33,7 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
-// ErrNoAPI is the error if the store does not have the API.
+// ErrNoAPI is the error if the store does not provide the API.
 var ErrNoAPI = errors.New("the store has no admin API of MinIO")
 
 // Send sends a request and returns the body of the response. The error is an *Error, ErrNoAPI, or that of the

@@ -70,7 +70,7 @@ type Attached struct {
 	UpdatedAt time.Time `json:"updatedAt,omitzero"`
 }
 
-// ConsoleAdmin has the statements of MinIO's policy consoleAdmin, which allows everything.
+// ConsoleAdmin holds the statements of MinIO's policy consoleAdmin, which allows everything.
 const ConsoleAdmin = `{"Effect":"Allow","Action":["admin:*"]},{"Effect":"Allow","Action":["kms:*"]},` +
 	`{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}`
 

@@ -24,7 +24,7 @@ type Failures struct {
 	STSPolicies   []Failure `json:"stsPolicies,omitempty"`
 }
 
-// Failure has the name of an entity with the reason in parentheses. MinIO has another field for the reason, but
+// Failure contains the name of an entity with the reason in parentheses. MinIO has another field for the reason, but
 // its clients do not show it, and some cannot read it.
 type Failure struct {
 	Name string `json:"name"`
@@ -52,7 +52,7 @@ type BucketResult struct {
 	Buckets map[string]*BucketStatus `json:"buckets,omitempty"`
 }
 
-// BucketStatus has the result for each setting of a bucket.
+// BucketStatus holds the result for each setting of a bucket.
 type BucketStatus struct {
 	ObjectLock   SettingStatus `json:"olock"`
 	Versioning   SettingStatus `json:"versioning"`
@@ -92,6 +92,6 @@ func (b *BucketStatus) Errors() []string {
 
 // SettingStatus is the result for a setting.
 type SettingStatus struct {
-	IsSet bool   `json:"isSet"` // the export has the setting
+	IsSet bool   `json:"isSet"` // the export contains the setting
 	Error string `json:"error,omitempty"`
 }

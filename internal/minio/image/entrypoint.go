@@ -20,7 +20,7 @@ import (
 var servers = []string{"om", "datanode", "s3g"}
 
 // Command returns the command line for the arguments that a container was given. People use the image
-// in place of MinIO's images, whose arguments do not have the name of the program. So the arguments of
+// in place of MinIO's images, whose arguments do not include the name of the program. So the arguments of
 // MinIO's server and of mc work, too. Without arguments the server starts.
 func Command(args []string) []string {
 	switch {
@@ -40,7 +40,7 @@ const healthTimeout = 4 * time.Second
 
 // Healthcheck returns 0 if the server in this container can serve requests, else 1.
 func Healthcheck(ctx context.Context) int {
-	cmdline, _ := os.ReadFile("/proc/1/cmdline") // without it, the server has its usual port
+	cmdline, _ := os.ReadFile("/proc/1/cmdline") // without it, the server uses its usual port
 	// A script is a single argument that contains the arguments of the server.
 	first := strings.FieldsFunc(string(cmdline), func(r rune) bool { return r == 0 || r == ' ' })
 	for _, arg := range first[:min(2, len(first))] {

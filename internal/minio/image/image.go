@@ -1,4 +1,4 @@
-// Package image has the programs of our container image besides ozone and the servers: its entry point and health
+// Package image contains the programs of our container image besides ozone and the servers: its entry point and health
 // check, and sh, curl and mc, which the compose files for MinIO's images use. They are links to ozone.
 package image
 

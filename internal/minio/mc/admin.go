@@ -23,7 +23,7 @@ func (s *session) newAdminCommand() *cobra.Command {
 		s.newTraceCommand())
 }
 
-// newDeleteCommand returns a command that deletes what its second argument names. The request has the
+// newDeleteCommand returns a command that deletes what its second argument names. The request carries the
 // name in a parameter, and the message done has a place for it.
 func (s *session) newDeleteCommand(use, short, operation, parameter, done string) *cobra.Command {
 	return s.adminCommand(use, short, func(ctx context.Context, a *adminAPI, args []string) error {

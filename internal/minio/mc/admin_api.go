@@ -39,7 +39,7 @@ func (a *adminAPI) send(ctx context.Context, method, operation string, query url
 	return a.Send(ctx, method, operation, query, body)
 }
 
-// get reads a document into out. encrypted says whether it has secrets.
+// get reads a document into out. encrypted says whether it contains secrets.
 func (a *adminAPI) get(ctx context.Context, operation string, query url.Values, encrypted bool, out any) error {
 	response, err := a.send(ctx, http.MethodGet, operation, query, nil)
 	if err == nil && encrypted {

@@ -63,7 +63,7 @@ func (s *session) newImportCommand(short, operation string,
 }
 
 // newExportCommand returns the command that writes a file into the current folder, with the name that MinIO's client
-// gives it. Only its owner can read the file, because it may have secrets.
+// gives it. Only its owner can read the file, because it may contain secrets.
 func (s *session) newExportCommand(operation, content string) *cobra.Command {
 	return s.adminCommand("export ALIAS", "Write a zip file", func(ctx context.Context, a *adminAPI, _ []string) error {
 		zipped, err := a.send(ctx, http.MethodGet, operation, url.Values{}, nil)

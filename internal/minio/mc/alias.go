@@ -47,7 +47,7 @@ func (s *session) configPath() string {
 	return filepath.Join(dir, "config.json")
 }
 
-// load returns the configuration. A new one has the alias local, as in MinIO's client.
+// load returns the configuration. A new one contains the alias local, as in MinIO's client.
 func (s *session) load() (*configuration, error) {
 	c := &configuration{Version: configVersion, Aliases: map[string]alias{
 		"local": {URL: "http://localhost:9000", API: "S3v4", Path: "auto"},

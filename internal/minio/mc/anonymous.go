@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// anonymousAccess has the words for what anonymous users may do.
+// anonymousAccess lists the words for what anonymous users may do.
 var anonymousAccess = map[string]policy.BucketPolicy{
 	"private": policy.BucketPolicyNone, "none": policy.BucketPolicyNone,
 	"download": policy.BucketPolicyReadOnly, "upload": policy.BucketPolicyWriteOnly,

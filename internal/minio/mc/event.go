@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// eventNames has the events of each word for them.
+// eventNames maps each word to the events that it stands for.
 var eventNames = map[string][]notification.EventType{
 	"put":     {notification.ObjectCreatedAll},
 	"delete":  {notification.ObjectRemovedAll},

@@ -17,7 +17,7 @@ import (
 
 const listTime = "2006-01-02 15:04:05 MST"
 
-// listing has the flags of "ls", and the sums for --summarize.
+// listing holds the flags of "ls", and the sums for --summarize.
 type listing struct {
 	recursive, versions, incomplete, summarize bool
 	objects, bytes                             int64

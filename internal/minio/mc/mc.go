@@ -1,4 +1,4 @@
-// Package mc has the commands of MinIO's client that scripts use to set up a store: they work in
+// Package mc implements the commands of MinIO's client that scripts use to set up a store: they work in
 // our container image in place of that client, with its arguments, its configuration file and
 // its exit codes. It works with every S3 store.
 package mc
@@ -22,7 +22,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/version"
 )
 
-// session has what all commands share.
+// session holds what all commands share.
 type session struct {
 	in        io.Reader
 	out, errs io.Writer

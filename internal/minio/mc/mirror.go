@@ -16,7 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// mirroring has the flags of "mirror".
+// mirroring holds the flags of "mirror".
 type mirroring struct {
 	overwrite, remove, watch, dryRun bool
 	filter

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// removal has the flags of commands that delete objects.
+// removal holds the flags of commands that delete objects.
 type removal struct {
 	recursive, force, versions, incomplete, noncurrent, dryRun, bypass bool
 	filter

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// bucketStatement has the elements of a statement in a bucket policy by name.
+// bucketStatement holds the elements of a statement in a bucket policy by name.
 type bucketStatement map[string]json.RawMessage
 
 // aboutCaller finds the condition keys and variables with which an Allow for everyone could give users more than

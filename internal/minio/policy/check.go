@@ -27,7 +27,7 @@ func knownKey(key string) bool {
 	return false
 }
 
-// sameOperator reports whether an operator has the same result for a key here as on MinIO, also for requests
+// sameOperator reports whether an operator gives the same result for a key here as on MinIO, also for requests
 // without the key, and for those with several values.
 func sameOperator(operator, key string) bool {
 	switch {
@@ -39,7 +39,7 @@ func sameOperator(operator, key string) bool {
 	return !strings.Contains(operator, ":") || !strings.Contains(operator, "Not")
 }
 
-// check returns an error if s has a condition or a variable that means something else here.
+// check returns an error if s contains a condition or a variable that means something else here.
 func (s *statement) check() error {
 	texts := append(s.Resource[:len(s.Resource):len(s.Resource)], s.NotResource...)
 	for operator, keys := range s.Condition {

@@ -10,7 +10,7 @@ import (
 // services are those whose actions MinIO has. It needs a statement for each.
 var services = []string{"s3", "admin", "kms", "sts"}
 
-// Export returns a policy of this store in MinIO's language. The error says why MinIO cannot have it.
+// Export returns a policy of this store in MinIO's language. The error says why MinIO cannot express it.
 func Export(document string) (json.RawMessage, error) {
 	p, err := parse([]byte(document))
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package policy translates policies of MinIO's users, groups and access keys to AWS's language.
 //
-// Both languages have the same syntax, but MinIO decides differently in some cases:
+// Both languages use the same syntax, but MinIO decides differently in some cases:
 //
 //   - "bucket/*" includes the bucket itself.
 //   - Actions on an object include those on its versions, and ListBucket includes ListBucketVersions.
@@ -170,7 +170,7 @@ var userManagement = []string{
 	"CreateServiceAccount", "UpdateServiceAccount", "RemoveServiceAccount", "ImportIAM", "ExportIAM",
 }
 
-// parts has the actions that MinIO allows only to users who may also perform another one, by that one. The
+// parts maps an action to those that MinIO allows only to users who may also perform it. The
 // first of each is on versions, and needs no permission of its own.
 var parts = map[string][]string{
 	"s3:GetObject":           {"s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"},
@@ -180,7 +180,7 @@ var parts = map[string][]string{
 	"s3:DeleteObjectTagging": {"s3:DeleteObjectVersionTagging"},
 }
 
-// matches reports whether the actions in l, which may have wildcards, include action.
+// matches reports whether the actions in l, which may contain wildcards, include action.
 func (l list) matches(action string) bool {
 	return slices.ContainsFunc(l, func(pattern string) bool {
 		ok, err := path.Match(pattern, action)

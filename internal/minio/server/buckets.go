@@ -95,7 +95,7 @@ func create(ctx context.Context, c *client.Client, dir string, buckets []newBuck
 	return nil
 }
 
-// anonymousActions has the actions on the bucket and on its objects that each of the words of
+// anonymousActions lists the actions on the bucket and on its objects that each of the words of
 // "mc anonymous set" allows.
 var anonymousActions = map[string][2][]string{
 	"none": {},

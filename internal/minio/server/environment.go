@@ -23,7 +23,7 @@ type environment struct {
 // secretsDir is where container engines mount secrets.
 const secretsDir = "/run/secrets"
 
-// newEnvironment returns the variables of vars, which has the form of os.Environ, and those in
+// newEnvironment returns the variables of vars, which is formatted like os.Environ, and those in
 // the file that MINIO_CONFIG_ENV_FILE names. Variables without a value count as not set.
 func newEnvironment(vars []string) (*environment, error) {
 	e := &environment{values: map[string]string{}, read: map[string]bool{}}

@@ -1,4 +1,4 @@
-// Package server has "ozone server", which starts a whole store the way people start MinIO:
+// Package server implements "ozone server", which starts a whole store the way people start MinIO:
 // with its arguments, environment variables, ports and first credentials. The store itself is
 // that of "ozone local run" in secure mode.
 package server
@@ -135,7 +135,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	return cluster, nil
 }
 
-// omPort is the usual port of om. If another store on this machine has it, om uses a free one, which the
+// omPort is the usual port of om. If another store on this machine is using it, om uses a free one, which the
 // command line finds.
 const omPort = 9862
 

@@ -63,7 +63,7 @@ func matches(r *Rule, v *Version) bool {
 	return true
 }
 
-// Version has the properties of a version of an object, or of a delete marker, on which rules depend.
+// Version holds the properties of a version of an object, or of a delete marker, on which rules depend.
 type Version struct {
 	Key          string
 	Size         uint64

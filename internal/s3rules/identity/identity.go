@@ -1,4 +1,4 @@
-// Package identity computes the canonical ids of S3 users, as in AWS. A canonical id has 64 hex
+// Package identity computes the canonical ids of S3 users, as in AWS. A canonical id consists of 64 hex
 // digits and never changes. ACLs and the elements Owner and Initiator contain it.
 package identity
 

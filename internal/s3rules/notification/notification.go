@@ -93,7 +93,7 @@ func Overlap(a, b *Rule) bool {
 	return false
 }
 
-// Known reports whether S3 has this event, or this group of events with "*". If arn is one of MinIO, it
+// Known reports whether S3 defines this event, or this group of events with "*". If arn is a MinIO ARN, it
 // can also be an event that only MinIO has.
 func Known(event, arn string) bool {
 	group, name, ok := strings.Cut(event, ":")
@@ -111,7 +111,7 @@ func Known(event, arn string) bool {
 	return !grouped || rest == "*" || slices.Contains(names, rest)
 }
 
-// events has all events of S3, by group. Configurations may contain events that never occur in
+// events lists all S3 events, by group. Configurations may contain events that never occur in
 // this store.
 var events = map[string][]string{
 	"ReducedRedundancyLostObject": nil,
@@ -127,7 +127,7 @@ var events = map[string][]string{
 	"ObjectTagging":       {"Put", "Delete"},
 }
 
-// minioEvents has the events of MinIO that S3 does not have. They never occur in this store, but scripts
+// minioEvents lists the MinIO events that S3 does not have. They never occur in this store, but scripts
 // name them together with others.
 var minioEvents = map[string][]string{
 	"ObjectAccessed":               {"Get", "Head", "GetRetention", "GetLegalHold", "Attributes"},

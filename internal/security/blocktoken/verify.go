@@ -18,7 +18,7 @@ import (
 // ErrUnknownKey is wrapped by the error for a token whose key is not known, or not known yet.
 var ErrUnknownKey = errors.New("its key is not known here")
 
-// Keys has the keys to verify tokens. The zero value has no keys. It is safe for concurrent use.
+// Keys holds the keys for verifying tokens. The zero value has no keys. It is safe for concurrent use.
 type Keys struct {
 	known atomic.Pointer[map[uint64]*key]
 }

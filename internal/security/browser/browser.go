@@ -3,7 +3,7 @@
 // the page the response, unless the server allows it or both have the same origin. Two dangers remain:
 //
 //   - The request may change something. Page finds these requests.
-//   - The host name of the page may now have the address of the server (DNS rebinding). Then both have the
+//   - The host name of the page may now resolve to the address of the server (DNS rebinding). Then both have the
 //     same origin, and the page can read everything. RefuseHost finds such names.
 package browser
 

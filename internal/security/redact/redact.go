@@ -21,7 +21,7 @@ func Query(raw string) string {
 	return strings.Join(parts, "&")
 }
 
-// secret reports whether a parameter of S3, IAM or STS with that name has a secret value.
+// secret reports whether a parameter of S3, IAM or STS with that name contains a secret value.
 func secret(name string) bool {
 	name = strings.ToLower(name)
 	if name == "continuation-token" {

@@ -1,4 +1,4 @@
-// Package atomicfile writes small files durably and atomically: after a crash, a file has its
+// Package atomicfile writes small files durably and atomically: after a crash, a file contains its
 // complete content, or does not exist.
 package atomicfile
 

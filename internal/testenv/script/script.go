@@ -1,4 +1,4 @@
-// Package script runs tests that are written as text files. A file has scenarios, and each of them starts with a
+// Package script runs tests that are written as text files. A file contains scenarios, and each of them starts with a
 // new state:
 //
 //	== The name of a scenario

@@ -23,7 +23,7 @@ const closeTimeout = 3 * time.Second
 type Exporter struct{ provider *sdk.TracerProvider }
 
 // Open returns the exporter that the environment configures, nil without OTEL_EXPORTER_OTLP_ENDPOINT.
-// service is the name of the process in traces, unless OTEL_SERVICE_NAME has another one. Invalid
+// service is the name of the process in traces, unless OTEL_SERVICE_NAME specifies another one. Invalid
 // variables are logged and switch traces off: they may be meant for other programs.
 func Open(service string, log zerolog.Logger) *Exporter {
 	c, err := newCollector(log)

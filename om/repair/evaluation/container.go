@@ -23,14 +23,14 @@ type Replica struct {
 	Member bool
 	Report *dnpb.ContainerReport // the latest of the node; nil: none
 
-	Verified     bool // it carried out a reconciliation, and has the same content since
+	Verified     bool // it carried out a reconciliation, and its content has not changed since
 	RepairFailed bool // several attempts have failed
 	Busy         bool // an order for it is running, or has to wait after a failure
 }
 
 // Container is the input of Evaluate.
 type Container struct {
-	Info     *ompb.ContainerInfo // as the log has it
+	Info     *ompb.ContainerInfo // as the log records it
 	Factor   int                 // replicas wanted
 	Listed   bool                // om has blocks of it that are not freed, or nothing depends on it
 	Replicas []Replica
@@ -44,7 +44,7 @@ type Container struct {
 	Checking           bool // its replicas are about to be compared with om's list
 	Lacks              bool // om lists blocks that no replica has, or that were not encoded
 
-	// Shards has the members of an encoded container, in order. None of its Replicas is a member.
+	// Shards lists the members of an encoded container, in order. None of its Replicas is a member.
 	Shards        []Shard
 	Strays        []Shard // all other reported shards
 	Rebuilding    []int   // numbers of the shards that are being rebuilt

@@ -273,7 +273,7 @@ func (j *evaluator) oldReplicas() (nodes []string) {
 	return nodes
 }
 
-// generation has the sound shards of one encoding.
+// generation holds the sound shards of one encoding.
 type generation struct {
 	encoding *commonpb.Encoding
 	nodes    []string // by shard; "": none

@@ -344,7 +344,7 @@ func (j *evaluator) tidy() {
 	j.removeSurplus()
 }
 
-// removeSurplus deletes replicas on nodes that are not members, if the members certainly have all of
+// removeSurplus deletes replicas on nodes that are not members, if the members certainly hold all of
 // their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
 func (j *evaluator) removeSurplus() {
 	if j.Info.Preserved {

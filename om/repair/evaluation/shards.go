@@ -34,13 +34,13 @@ func (sh Shard) condition() condition {
 	return present
 }
 
-// readable reports whether a living datanode has the shard, perhaps with some bad bytes.
+// readable reports whether a living datanode holds the shard, perhaps with some bad bytes.
 func (sh Shard) readable() bool { return sh.condition() == present || sh.condition() == damaged }
 
 // counts reports whether the shard is present, or may be.
 func (sh Shard) counts() bool { return sh.condition() == present || sh.condition() == unsure }
 
-// Sound reports whether a healthy datanode has the shard, without damage.
+// Sound reports whether a healthy datanode holds the shard, without damage.
 func (sh Shard) Sound() bool { return sh.condition() == present && sh.Node.Health == fleet.Healthy }
 
 func count(shards []Shard, f func(Shard) bool) (n int) {
@@ -55,7 +55,7 @@ func count(shards []Shard, f func(Shard) bool) (n int) {
 // Scheme returns the scheme that the container has now.
 func (c *Container) Scheme() ompb.Scheme { return ompb.SchemeOf(c.Info.Encoding) }
 
-// Holders returns the best known holder of each shard: the member, unless only another datanode has the shard.
+// Holders returns the best known holder of each shard: the member, unless only another datanode holds the shard.
 func (c *Container) Holders() []Shard {
 	holders := slices.Clone(c.Shards)
 	for _, sh := range c.Strays {
@@ -66,7 +66,7 @@ func (c *Container) Holders() []Shard {
 	return holders
 }
 
-// LostShards reports for each shard whether no living datanode has it.
+// LostShards reports for each shard whether no living datanode holds it.
 func (c *Container) LostShards() (lost []bool) {
 	for _, sh := range c.Holders() {
 		lost = append(lost, !sh.readable() && !sh.counts())
@@ -89,7 +89,7 @@ func (c *Container) isCurrent(sh Shard) bool {
 	return sh.Generation() == c.Info.Encoding.GetGeneration() && sh.Number < len(c.Shards)
 }
 
-// HasShard reports whether the node is a member, or has a shard of the encoding in the log.
+// HasShard reports whether the node is a member, or holds a shard of the encoding in the log.
 func (c *Container) HasShard(node string) bool {
 	return slices.Contains(c.Info.Nodes, node) || c.hasOtherShard(node)
 }
@@ -169,8 +169,8 @@ func (j *evaluator) misfits() (list []Shard) {
 	return append(list, away[:min(max(short, 0), len(away))]...)
 }
 
-// takeStrays makes nodes members that have a shard which has to be replaced. Such a node has returned with an
-// old shard, has got the disk of another one, or has rebuilt the shard for an earlier leader.
+// takeStrays makes members of nodes that hold a shard that must be replaced. Such a node has returned with an
+// old shard, has received the disk of another one, or has rebuilt the shard for an earlier leader.
 func (j *evaluator) takeStrays() bool {
 	nodes := slices.Clone(j.Info.Nodes)
 	for _, m := range j.misfits() {

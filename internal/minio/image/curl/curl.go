@@ -1,4 +1,4 @@
-// Package curl has the part of curl that health checks and start scripts in containers use.
+// Package curl implements the part of curl that health checks and start scripts in containers use.
 package curl
 
 import (

@@ -80,7 +80,7 @@ func parse(args []string) (options []string, command bool, rest []string) {
 			break
 		}
 		command = command || strings.Contains(option, "c")
-		// A login or interactive shell has nothing special here.
+		// A login or interactive shell is nothing special here.
 		if option = strings.NewReplacer("c", "", "l", "", "i", "").Replace(option); len(option) == 1 {
 			continue
 		}
