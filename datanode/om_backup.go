@@ -83,7 +83,7 @@ func (s *Server) copyMetadata(ctx context.Context) (string, error) {
 	if dir == "" {
 		return "", nil
 	}
-	if err := backup.Keep(dir, keptBackups); err != nil {
+	if err := backup.Prune(dir, keptBackups); err != nil {
 		return "", err
 	}
 	want := &ompb.GetBackup{Node: s.id.node, MaxAgeNs: int64(s.cfg.OMBackup / sharedBackup)}
@@ -103,7 +103,7 @@ func (s *Server) copyMetadata(ctx context.Context) (string, error) {
 	for _, om := range sources {
 		path, _, err := backup.Fetch(ctx, om, want, dir, s.orders.throttle)
 		if err == nil {
-			return path, backup.Keep(dir, keptBackups)
+			return path, backup.Prune(dir, keptBackups)
 		}
 		last = err
 	}

@@ -2,11 +2,9 @@ package store
 
 import (
 	"context"
-	"errors"
 	"path"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -75,62 +73,6 @@ func newDisk(d Disk, minFree uint64, disks int, checkSoon chan<- struct{}, onFai
 }
 
 func (d *disk) containersDir() string { return path.Join(d.Dir, "containers") }
-
-// isDiskError reports whether err means that the disk failed, and not only a file or a
-// sector.
-func isDiskError(err error) bool {
-	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENODEV)
-}
-
-// fail isolates the disk if err means that it failed.
-func (d *disk) fail(err error) {
-	if isDiskError(err) {
-		d.isolate(err, false)
-	}
-}
-
-// isolate takes the disk out of use until the next start. With hanging set, all callers
-// that wait for it return, and nothing uses the disk again.
-func (d *disk) isolate(err error, hanging bool) {
-	d.mu.Lock()
-	first := d.failed == nil
-	if first {
-		d.failed = err
-	}
-	if hanging && !d.hanging {
-		d.hanging = true
-		close(d.hung)
-	}
-	d.mu.Unlock()
-	if first {
-		d.onFail(err)
-	}
-}
-
-// usable returns nil, or why the disk is isolated.
-func (d *disk) usable() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.failure()
-}
-
-func (d *disk) failure() error {
-	if d.failed == nil {
-		return nil
-	}
-	return ozerr.Wrap(ozerr.DiskFailed, d.failed, "disk %s has failed", d.Dir)
-}
-
-// responds returns an error if the disk is known to hang. An isolated disk that responds
-// can still be read.
-func (d *disk) responds() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.hanging {
-		return d.failure()
-	}
-	return nil
-}
 
 // do runs f, which uses the disk, and waits for it until ctx ends or the disk is known to
 // hang. Then f continues in the background, so it must not use memory that the caller

@@ -135,7 +135,7 @@ func TestKeep(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := Keep(dir, 2); err != nil {
+			if err := Prune(dir, 2); err != nil {
 				t.Fatal(err)
 			}
 			all, err := List(dir)

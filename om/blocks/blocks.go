@@ -53,68 +53,6 @@ func (m *Manager) Load(c *ompb.ContainerInfo) {
 // OpenContainers returns how many containers take new blocks.
 func (m *Manager) OpenContainers() int { return m.alloc.count() }
 
-// Allocate leases blocks. If the term has only just begun, or no datanode is healthy, it waits
-// up to Config.AllocateWait for heartbeats instead of failing or settling for fewer replicas.
-func (m *Manager) Allocate(ctx context.Context, req *ompb.AllocateBlocks) (*ompb.BlockLeases, error) {
-	r, err := m.alloc.parse(req)
-	if err != nil {
-		return nil, err
-	}
-	if m.node.FeatureLevel() < ompb.EncodingLevel { // a storage class must not make writes fail during an upgrade
-		r.scheme, r.fixedScheme = "", false
-	}
-	if err := m.awaitNodes(ctx, r); err != nil {
-		return nil, err
-	}
-	return m.alloc.lease(ctx, r)
-}
-
-// awaitNodes returns when enough datanodes are usable, or after Config.AllocateWait. In the
-// latter case the allocation itself reports what is missing. Once the datanodes have had the time to register,
-// it fails at once with TooFewDatanodes if the cluster is too small.
-func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
-	need, settled := r.min, time.Since(m.since) >= m.cfg.AllocateWait
-	if !settled {
-		need = r.factor
-	}
-	var timer *time.Timer
-	for {
-		changed := m.view.Changed()
-		if m.view.Usable(r.excludedNodes, m.cfg.MinFree) >= need || m.view.Usable(nil, 0) >= need {
-			return nil // in the second case the nodes are full or excluded, and heartbeats do not help
-		}
-		if settled {
-			if err := m.checkSize(r); err != nil {
-				return err
-			}
-		}
-		if timer == nil {
-			timer = time.NewTimer(m.cfg.AllocateWait)
-			defer timer.Stop()
-		}
-		select {
-		case <-changed:
-		case <-timer.C:
-			return m.checkSize(r)
-		case <-ctx.Done():
-			return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for datanodes")
-		case <-m.ending:
-			return ozerr.New(ozerr.Unavailable, "om is shutting down")
-		}
-	}
-}
-
-// checkSize returns TooFewDatanodes if fewer datanodes are registered than the request needs. Without any, the
-// cluster is only starting.
-func (m *Manager) checkSize(r allocRequest) error {
-	n := len(m.nodes.All())
-	if n == 0 || n >= r.min {
-		return nil
-	}
-	return ozerr.New(ozerr.TooFewDatanodes, "replication %s needs %d datanodes, and the cluster has %d: "+
-		"add datanodes, or use replication ONE", r.replication, r.factor, n)
-}
-
 // Committed counts the bytes that a logged request has committed.
 func (m *Manager) Committed(req *ompb.Request) { m.alloc.filled(committedBlocks(req)) }
 

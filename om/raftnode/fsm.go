@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 
@@ -190,57 +188,6 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) {
 	f.applied.set(last.Index)
 }
 
-// Snapshot returns a snapshot that makes everything applied so far durable.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	index, _ := f.db.Applied()
-	return &barrier{f: f, index: index}, nil
-}
-
-// Restore builds a table from a received snapshot, verifies it, replaces the old table and
-// then moves the marker. A crash before the last step leaves the old marker with a newer
-// table, which is harmless. The applied index changes at the end.
-func (f *fsm) Restore(r io.ReadCloser) error {
-	next := f.dir + ".restore"
-	if err := os.RemoveAll(next); err != nil {
-		return err
-	}
-	index, term, err := table.Import(next, r, f.opts)
-	if err != nil {
-		return fmt.Errorf("import snapshot: %w", err)
-	}
-	if err := f.snaps.checkIncoming(index, term); err != nil {
-		return err
-	}
-	if err := f.snaps.installing(); err != nil {
-		return err
-	}
-	failpoint.Hit("om/restore-before-swap")
-	f.swap(next)
-	failpoint.Hit("om/restore-after-swap")
-	if err := f.snaps.installed(); err != nil {
-		return err
-	}
-	failpoint.Hit("om/restore-after-marker")
-	return f.loaded()
-}
-
-// swap replaces the table. It panics on failure, because no table is left to continue with.
-func (f *fsm) swap(next string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	err := f.db.Close()
-	if err == nil {
-		failpoint.Hit("om/restore-mid-swap")
-		err = table.Replace(f.dir, next)
-	}
-	if err == nil {
-		f.db, err = table.Open(f.dir, f.opts)
-	}
-	if err != nil {
-		panic(fmt.Errorf("raftnode: replace table: %w", err))
-	}
-}
-
 // configuration returns the raft membership that the table has applied, and its log index.
 func configuration(tx *table.Txn) (raft.Configuration, uint64) {
 	row := tx.Meta(metaConfiguration)
@@ -249,36 +196,3 @@ func configuration(tx *table.Txn) (raft.Configuration, uint64) {
 	}
 	return raft.DecodeConfiguration(row[8:]), binary.BigEndian.Uint64(row)
 }
-
-// barrier is a snapshot without content: the durable table itself is the snapshot.
-type barrier struct {
-	f     *fsm
-	index uint64 // applied when the snapshot was taken
-}
-
-// Persist writes the durable marker, while further entries are applied.
-func (b *barrier) Persist(s raft.SnapshotSink) error {
-	durable, err := b.f.barrier()
-	if err != nil {
-		return fmt.Errorf("barrier: %w", err)
-	}
-	if durable < b.index {
-		return fmt.Errorf("barrier at %d, below the snapshot's index %d", durable, b.index)
-	}
-	failpoint.Hit("om/before-marker")
-	defer failpoint.Hit("om/after-marker")
-	return s.(*sink).mark(b.index)
-}
-
-func (f *fsm) barrier() (uint64, error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	if f.ended {
-		return 0, errClosed()
-	}
-	index, _, err := f.db.Barrier()
-	return index, err
-}
-
-// Release implements raft.FSMSnapshot.
-func (b *barrier) Release() {}

@@ -157,3 +157,47 @@ func (n *Node) notLeader() error {
 	}
 	return e
 }
+
+// transferLimit bounds a transfer of leadership.
+const transferLimit = 3 * time.Second
+
+// Transfer hands leadership to id, or to the most up-to-date follower if id is "". It returns
+// within seconds, once the other node was asked to start an election. Pending requests are
+// answered before that; new ones get NotLeader.
+func (n *Node) Transfer(ctx context.Context, id string) error {
+	if n.raft.State() != raft.Leader {
+		return n.notLeader()
+	}
+	if id == n.cfg.ID {
+		return nil
+	}
+	if n.alone() {
+		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other om can lead", n.cfg.ID)
+	}
+	var f raft.Future
+	if id == "" {
+		f = n.raft.LeadershipTransfer()
+	} else {
+		s, known := member(n.raft.GetConfiguration().Configuration(), id)
+		if !known || s.Suffrage != raft.Voter {
+			return ozerr.New(ozerr.InvalidArgument, "%s is not a voter of the group", id)
+		}
+		f = n.raft.LeadershipTransferToServer(s.ID, s.Address)
+	}
+	return n.awaitTransfer(ctx, f)
+}
+
+// awaitTransfer waits for f, at most transferLimit: raft's own limit does not apply while its
+// main loop hangs.
+func (n *Node) awaitTransfer(ctx context.Context, f raft.Future) error {
+	ctx, cancel := context.WithTimeout(ctx, transferLimit)
+	defer cancel()
+	done := make(chan error, 1)
+	n.wg.Go(func() { done <- f.Error() })
+	select {
+	case err := <-done:
+		return ozerr.Wrap(ozerr.Unavailable, err, "transfer the leadership")
+	case <-ctx.Done():
+		return ozerr.Ended(ctx, "transfer the leadership")
+	}
+}

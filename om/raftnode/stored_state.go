@@ -2,6 +2,8 @@ package raftnode
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -65,4 +67,46 @@ func (n *Node) readStateWithLastTerm() (m storedState, err error) {
 	err = n.logs.GetLog(m.last, &l)
 	m.lastTerm = l.Term
 	return m, err
+}
+
+// check compares marker, table and log before raft starts. applied is the table's durable
+// index, newest the highest index of any of its rows. An entry is durable in the log before it
+// is applied. So a log that ends earlier has lost entries, maybe acknowledged ones, and the
+// node must not vote.
+func (s *snapshots) check(applied, newest uint64) error {
+	var m marker
+	if s.marker != nil {
+		m = *s.marker
+	}
+	if applied < m.TableIndex {
+		return fmt.Errorf("raftnode: the table is at entry %d, but the marker says %d: "+
+			"state was lost; wipe this node and let it rejoin", applied, m.TableIndex)
+	}
+	last, err := s.logs.LastIndex()
+	if err != nil {
+		return err
+	}
+	installing, err := s.wasInstalling()
+	if err != nil {
+		return err
+	}
+	end := max(last, s.logs.purged)
+	if (newest > max(end, m.Meta.Index) && !installing) || (end < m.Meta.Index && m.LogReaches) {
+		return fmt.Errorf("%w: the log ends at entry %d, but the table has rows of entry %d and the marker is at %d: "+
+			"the end of the log was lost; wipe this node and let it rejoin", ErrCorruptLog, end, newest, m.Meta.Index)
+	}
+	if installing && newest <= max(end, m.Meta.Index) { // the log has caught up
+		if err := os.Remove(filepath.Join(s.dir, installingFile)); err != nil {
+			return err
+		}
+	}
+	if last == 0 || last >= m.Meta.Index {
+		return nil
+	}
+	// The process ended after a snapshot was installed and before raft deleted the older log.
+	first, err := s.logs.FirstIndex()
+	if err != nil {
+		return err
+	}
+	return s.logs.DeleteRange(first, last)
 }

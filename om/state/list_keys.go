@@ -1,6 +1,8 @@
 package state
 
 import (
+	"strings"
+
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -41,4 +43,26 @@ func (c *call) listKeys(b *ompb.BucketInfo, r *ompb.ListKeys) (*ompb.Response, e
 		list.Next = ""
 	}
 	return &ompb.Response{Result: &ompb.Response_Keys{Keys: list}}, nil
+}
+
+// listingStart returns the name at which a listing of keys continues. If after is a common prefix, the
+// listing skips all keys with it.
+func listingStart(after, prefix, delimiter string) string {
+	if common, is := commonPrefix(after, prefix, delimiter); is && common == after {
+		return afterPrefix(common)
+	}
+	return afterName(after)
+}
+
+// commonPrefix returns name up to and including the first delimiter after prefix, if there is
+// one.
+func commonPrefix(name, prefix, delimiter string) (string, bool) {
+	if delimiter == "" || !strings.HasPrefix(name, prefix) {
+		return "", false
+	}
+	at := strings.Index(name[len(prefix):], delimiter)
+	if at < 0 {
+		return "", false
+	}
+	return name[:len(prefix)+at+len(delimiter)], true
 }

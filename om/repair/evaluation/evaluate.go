@@ -15,10 +15,8 @@
 package evaluation
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -84,7 +82,7 @@ type evaluator struct {
 // actions again: the caller knows which are running (Busy, Arriving).
 func Evaluate(c Container) Verdict {
 	j := &evaluator{Container: &c}
-	j.survey()
+	j.countReplicas()
 	switch {
 	case c.Info.Encoding != nil:
 		j.evaluateEncoded()
@@ -99,7 +97,7 @@ func Evaluate(c Container) Verdict {
 
 func (j *evaluator) do(a Action) { j.Actions = append(j.Actions, a) }
 
-func (j *evaluator) survey() {
+func (j *evaluator) countReplicas() {
 	agree, compared := true, 0
 	var first *dnpb.ContainerReport
 	for _, r := range j.Replicas {
@@ -181,227 +179,6 @@ func (j *evaluator) evaluateOpen() {
 	}
 }
 
-func (j *evaluator) evaluateClosed() {
-	j.repairMembers()
-	need := j.need()
-	switch {
-	case !j.Listed && (!j.blocks || j.Info.Fenced): // after the fence, unknown blocks cannot be committed
-		j.Health = Empty
-		j.evaluateEmpty()
-		return
-	case j.sources == 0 && !j.anyUnsure():
-		j.Health = Missing
-		return
-	case !j.anyGood():
-		j.Health = Unhealthy
-	case j.short() > 0:
-		j.Health = UnderReplicated
-	default:
-		j.Health = Healthy
-	}
-	if need > 0 {
-		j.copies(need)
-		return
-	}
-	j.tidy()
-}
-
-func (j *evaluator) anyUnsure() bool {
-	return slices.ContainsFunc(j.members, func(r Replica) bool { return r.condition() == unsure })
-}
-
-// anyGood reports whether there is, or may be, a replica that is not damaged.
-func (j *evaluator) anyGood() bool {
-	return slices.ContainsFunc(j.Replicas, func(r Replica) bool {
-		at := r.condition()
-		return at == present || at == unclosed || (at == unsure && r.Member)
-	})
-}
-
-// short returns how many replicas are missing, not counting copies under way.
-func (j *evaluator) short() int {
-	minimum := min(j.MaintenanceMinimum, j.Factor)
-	if j.inMaintenance == 0 {
-		minimum = 0
-	}
-	return max(j.Factor-j.inMaintenance-j.present, minimum-j.present)
-}
-
-// need returns how many copies to order now.
-func (j *evaluator) need() int { return j.short() - j.repairing - j.Arriving }
-
-// repairMembers repairs replicas in place.
-func (j *evaluator) repairMembers() {
-	if j.sound >= j.Factor { // the others are removed
-		j.repairDiffering()
-		return
-	}
-	for _, r := range j.members {
-		at := r.condition()
-		switch {
-		case at == unclosed:
-			if j.Suspect = true; j.Settled && !r.Busy {
-				j.do(Action{Kind: Close, Node: r.Node.ID})
-			}
-		case j.repairable(r) && !r.Busy && j.sourcesBut(r) > 0 && (at == damaged || j.Listed || j.blocks):
-			if j.Suspect = true; j.Settled || at == damaged {
-				j.do(Action{Kind: Repair, Node: r.Node.ID})
-			}
-		}
-	}
-	j.repairDiffering()
-}
-
-// repairDiffering reconciles replicas with om's list if their contents differ, if a surplus replica or
-// shard can then be removed, or if a single replica has to replace others.
-func (j *evaluator) repairDiffering() {
-	doubt := (!j.same && !j.alone) ||
-		(j.alone && j.present >= j.Factor && len(j.members)+len(j.others) > 1) ||
-		(j.sound >= j.Factor && slices.ContainsFunc(j.others, func(o Replica) bool { return !j.covered(o) })) ||
-		slices.ContainsFunc(j.Strays, func(p Shard) bool { return p.readable() && (j.alone || !j.coversShard(p)) })
-	for _, r := range j.members {
-		closed := r.Report.GetState() == dnpb.ContainerState_CLOSED
-		if r.condition() != present || (closed && (r.Verified || !doubt)) {
-			continue
-		}
-		if j.Suspect = true; j.Settled && !r.Busy {
-			j.do(Action{Kind: Repair, Node: r.Node.ID})
-		}
-	}
-}
-
-func (j *evaluator) sourcesBut(r Replica) int {
-	if r.Report != nil && r.condition() != dead {
-		return j.sources - 1
-	}
-	return j.sources
-}
-
-// copies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
-// caller's choice. Each copy replaces the least useful member.
-func (j *evaluator) copies(n int) {
-	if j.sources == 0 {
-		return
-	}
-	var going []string
-	for _, want := range []func(Replica) bool{
-		func(r Replica) bool { return r.condition() == dead && !r.Node.maintained() },
-		func(r Replica) bool {
-			return (r.condition() == lacking || r.condition() == damaged) && !j.repairable(r)
-		},
-		func(r Replica) bool { return r.Node.leaving() },
-	} {
-		for _, r := range j.members {
-			if want(r) && !slices.Contains(going, r.Node.ID) {
-				going = append(going, r.Node.ID)
-			}
-		}
-	}
-	var returned []string
-	for _, r := range j.others {
-		if r.Node.inService() && r.Node.Health == fleet.Healthy && !r.Busy && !r.RepairFailed {
-			returned = append(returned, r.Node.ID)
-		}
-	}
-	for range n {
-		a := Action{Kind: Copy}
-		if len(returned) > 0 {
-			a.Node, returned = returned[0], returned[1:]
-		}
-		if len(going) > 0 {
-			a.Replaces, going = going[0], going[1:]
-		}
-		j.do(a)
-	}
-}
-
-// tidy removes surplus members if the others are sufficient.
-func (j *evaluator) tidy() {
-	if j.sound < j.Factor {
-		return
-	}
-	dropped := false
-	for _, r := range j.members {
-		at := r.condition()
-		useless := at == dead || at == lacking || at == damaged || r.Node.leaving()
-		if useless && !r.Node.maintained() {
-			dropped = true
-			j.do(Action{Kind: Remove, Node: r.Node.ID})
-		}
-	}
-	switch {
-	case dropped || j.Arriving > 0:
-		return
-	case j.sound > j.Factor:
-		j.Health = OverReplicated
-		if j.sound == j.present && j.inMaintenance == 0 {
-			j.do(Action{Kind: Remove, Node: j.surplus()})
-		}
-	case j.misplaced():
-		j.Health = MisReplicated
-		j.do(Action{Kind: Copy, Safer: true})
-	}
-	j.removeSurplus()
-}
-
-// removeSurplus deletes replicas on nodes that are not members, if the members certainly hold all of
-// their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
-func (j *evaluator) removeSurplus() {
-	if j.Info.Preserved {
-		return
-	}
-	for _, r := range j.others {
-		if r.Node.inService() && !r.Busy && j.covered(r) {
-			j.do(Action{Kind: Delete, Node: r.Node.ID})
-		}
-	}
-}
-
-// covered reports whether each member is known to have all blocks that om lists, or has the same
-// content as o.
-func (j *evaluator) covered(o Replica) bool {
-	for _, r := range j.members {
-		if r.condition() == present && !r.Verified &&
-			(r.Report.Content != o.Report.Content || r.Report.Blocks != o.Report.Blocks) {
-			return false
-		}
-	}
-	return true
-}
-
-// surplus returns the member to remove: one without which the others are safest, and of those the one on
-// the node with the least free space.
-func (j *evaluator) surplus() string {
-	var list []Replica
-	var places []fleet.Place
-	for _, r := range j.members {
-		if r.Node.inService() && j.isSound(r) {
-			list, places = append(list, r), append(places, r.Node.Place)
-		}
-	}
-	best, least := 0, 0
-	for i, r := range list {
-		others := fleet.Exposure(slices.Delete(slices.Clone(places), i, i+1))
-		fuller := cmp.Or(cmp.Compare(r.Node.Free, list[best].Node.Free), cmp.Compare(r.Node.ID, list[best].Node.ID)) < 0
-		if i == 0 || others < least || (others == least && fuller) {
-			best, least = i, others
-		}
-	}
-	return list[best].Node.ID
-}
-
-// misplaced reports whether another place for one of the replicas would make the container safer.
-func (j *evaluator) misplaced() bool {
-	places := make([]fleet.Place, 0, len(j.members))
-	for _, r := range j.members {
-		if !r.Node.leaving() {
-			places = append(places, r.Node.Place)
-		}
-	}
-	return fleet.Exposure(places) > 0 && slices.ContainsFunc(j.Places,
-		func(p fleet.Place) bool { return fleet.Safer(places, p) })
-}
-
 // evaluateEmpty handles containers without blocks. Nothing has to be copied, so a node that leaves is
 // only removed from the replica set. Unless the container is fenced, a dead node may still have a
 // block that a writer will commit. After the fence, datanodes quarantine what they have.
@@ -441,4 +218,75 @@ func (j *evaluator) evaluateEmpty() {
 	if j.Info.Fenced {
 		j.removeSurplus()
 	}
+}
+
+// Health of a container; the words are Ozone's.
+type Health string
+
+// From best to worst.
+const (
+	Healthy         Health = "HEALTHY"
+	Empty           Health = "EMPTY" // om lists no blocks of it, and datanodes have none that may still be committed
+	OverReplicated  Health = "OVER_REPLICATED"
+	MisReplicated   Health = "MIS_REPLICATED" // fewer racks or machines than possible
+	UnderReplicated Health = "UNDER_REPLICATED"
+	Unhealthy       Health = "UNHEALTHY" // only damaged replicas, or too few shards without damage
+	Missing         Health = "MISSING"   // no replica, or too few shards, on living nodes
+)
+
+// Healths returns all values of Health, from best to worst.
+func Healths() []Health {
+	return []Health{Healthy, Empty, OverReplicated, MisReplicated, UnderReplicated, Unhealthy, Missing}
+}
+
+// Kind of an action.
+type Kind int
+
+// What may be done.
+const (
+	// Copy the container to Node, or to a node of the caller's choice if Node is "". When the copy is
+	// complete, its node becomes a member in place of Replaces.
+	Copy   Kind = iota + 1
+	Repair      // reconcile the replica on Node with om's list of blocks
+	Close       // order Node to close its replica, or (Node "") close the container
+	Remove      // take Node out of the replica set
+	Adopt       // an empty container: put any node into its replica set, and take Node out
+	Delete      // remove the bytes of a replica that is not a member
+	Encode      // write the shards of a new generation with the scheme of Encoding
+	// Rebuild the shard with the number Shard on Node, or on a node of the caller's choice, which then becomes
+	// a member in place of Replaces. With Safer, the caller chooses the shard too.
+	Rebuild
+	// Switch makes the shards of Encoding on Nodes the content of the container; the caller fills in nodes
+	// that are "". Without an Encoding, Nodes have replicas, and the container is to have three.
+	Switch
+	Discard // remove the stray shard of Encoding from Node
+)
+
+func (k Kind) String() string {
+	return [...]string{"none", "copy", "repair", "close", "remove", "adopt", "delete",
+		"encode", "rebuild", "switch", "discard"}[k]
+}
+
+// Action is one thing to do.
+type Action struct {
+	Kind     Kind
+	Node     string
+	Replaces string // Copy: the member to remove, "" if none
+	Safer    bool   // Copy: only to a place that makes the container safer
+	Rescue   bool   // Encode: from shards that cannot be rebuilt
+
+	Shard    int
+	Encoding *commonpb.Encoding
+	Nodes    []string
+}
+
+// Verdict on a container.
+type Verdict struct {
+	Health  Health // "" for an open container that is not Missing
+	Suspect bool   // something looks wrong, and is repaired once it is Settled
+	Actions []Action
+
+	Degraded bool        // it is encoded, and a shard is lost or damaged
+	Wanted   ompb.Scheme // that it is going to have
+	Waits    Wait        // "" if it has that scheme
 }

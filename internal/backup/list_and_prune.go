@@ -42,10 +42,10 @@ func List(dir string) (files []File, err error) {
 	return files, nil
 }
 
-// Keep removes all backups in dir except the newest n, and the files of interrupted copies.
+// Prune removes all backups in dir except the newest n, and the files of interrupted copies.
 // Backups from before a recovery are counted separately: if the wrong backup was restored, the
 // right one still exists.
-func Keep(dir string, n int) error {
+func Prune(dir string, n int) error {
 	all, err := List(dir)
 	if err != nil {
 		return err

@@ -1,12 +1,57 @@
-// The places of the shards of an encoded container. place.go handles those of replicas.
-
 package fleet
 
 import (
 	"slices"
+	"strings"
 
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
+
+// DefaultRack is Ozone's name for the rack of nodes without a configured one.
+const DefaultRack = "/default-rack"
+
+// Place is where a datanode is. Everything in one rack, or on one machine, can fail at the same time.
+type Place struct{ Rack, Machine string }
+
+// PlaceOf returns the place of a datanode.
+func PlaceOf(n *commonpb.Node) Place {
+	if rack := strings.Trim(n.GetRack(), "/"); rack != "" {
+		return Place{"/" + rack, n.GetHost()}
+	}
+	return Place{DefaultRack, n.GetHost()}
+}
+
+// Exposure says how much of a container the loss of a single place would destroy, if its replicas are in
+// these places. The best value is 0: no two replicas share a machine, and not all are in one rack.
+func Exposure(replicas []Place) int {
+	shared, oneRack := 0, len(replicas) > 1
+	for _, p := range replicas {
+		here := -1
+		for _, q := range replicas {
+			if q == p {
+				here++
+			}
+		}
+		shared, oneRack = max(shared, here), oneRack && p.Rack == replicas[0].Rack
+	}
+	if oneRack {
+		shared += len(replicas)
+	}
+	return shared
+}
+
+// Safer reports whether replicas would have a lower exposure if one of them moved to the place p.
+func Safer(replicas []Place, p Place) bool {
+	now, moved := Exposure(replicas), slices.Clone(replicas)
+	for i, old := range replicas {
+		moved[i] = p
+		if Exposure(moved) < now {
+			return true
+		}
+		moved[i] = old
+	}
+	return false
+}
 
 // ShardExposure is like Exposure, for shards of which `parity` may be lost. In this order, it counts shards beyond
 // that number on one machine and in one rack, and pairs of shards that share a machine and a rack. Each shard adds
@@ -38,26 +83,6 @@ func added(shards []Place, p Place, parity int) int {
 		sum += 1 << 16
 	}
 	return sum
-}
-
-// Spread is like Choose, for shards of which `parity` may be lost.
-func Spread(candidates []Candidate, n int, existing []Place, parity int, intn func(int) int) []Candidate {
-	return choose(candidates, n, existing, intn, func(shards []Place, p Place) int { return added(shards, p, parity) })
-}
-
-// BestPlaces returns the places of the shards of a scheme if they are spread over the candidates. It returns fewer
-// places than shards if there are too few candidates.
-func BestPlaces(candidates []Candidate, s ompb.Scheme) []Place {
-	return Places(Spread(candidates, s.Shards(), nil, s.Parity, func(int) int { return 0 }))
-}
-
-// Places returns the places of candidates.
-func Places(candidates []Candidate) []Place {
-	places := make([]Place, len(candidates))
-	for i, c := range candidates {
-		places[i] = c.Place
-	}
-	return places
 }
 
 // Tolerance is how many machines, or how many racks, can be lost, whichever they are. It counts only up to what
@@ -102,16 +127,4 @@ func losable(shards map[Place]int, parity int) (n int) {
 		}
 	}
 	return n
-}
-
-// AutoScheme returns the scheme that "auto" stands for on these datanodes: the widest of 6+3, 4+2 and 2+2 that
-// survives the loss of as many datanodes, machines and racks as three replicas. If none does, it returns replicas.
-func AutoScheme(cluster []Candidate) ompb.Scheme {
-	replicas := ReplicaTolerance(Places(cluster))
-	for _, s := range []ompb.Scheme{{Data: 6, Parity: 3}, {Data: 4, Parity: 2}, {Data: 2, Parity: 2}} {
-		if len(cluster) >= s.Shards() && ToleranceOf(BestPlaces(cluster, s), s.Parity).Covers(replicas) {
-			return s
-		}
-	}
-	return ompb.Scheme{}
 }

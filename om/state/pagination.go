@@ -3,7 +3,6 @@ package state
 import (
 	"iter"
 	"math"
-	"strings"
 )
 
 // page returns the page size of a listing: limit, at most 1000; 0 stands for 1000.
@@ -41,25 +40,3 @@ func afterName(name string) string {
 
 // afterPrefix returns a name between the keys with a prefix and all later ones. Keys are UTF-8, which has no 0xFF.
 func afterPrefix(prefix string) string { return prefix + "\xff" }
-
-// listingStart returns the name at which a listing of keys continues. If after is a common prefix, the
-// listing skips all keys with it.
-func listingStart(after, prefix, delimiter string) string {
-	if common, is := commonPrefix(after, prefix, delimiter); is && common == after {
-		return afterPrefix(common)
-	}
-	return afterName(after)
-}
-
-// commonPrefix returns name up to and including the first delimiter after prefix, if there is
-// one.
-func commonPrefix(name, prefix, delimiter string) (string, bool) {
-	if delimiter == "" || !strings.HasPrefix(name, prefix) {
-		return "", false
-	}
-	at := strings.Index(name[len(prefix):], delimiter)
-	if at < 0 {
-		return "", false
-	}
-	return name[:len(prefix)+at+len(delimiter)], true
-}

@@ -53,29 +53,6 @@ func (d *disk) oldestOp(now time.Time) (age time.Duration) {
 	return age
 }
 
-// noteWriteError isolates the disk if err means that it failed.
-func (d *disk) noteWriteError(err error) error {
-	if err != nil {
-		d.fail(err)
-	}
-	return err
-}
-
-// noteReadError requests a check if err means that the disk may have failed.
-func (d *disk) noteReadError(err error) error {
-	if err != nil && isDiskError(err) {
-		d.requestCheck()
-	}
-	return err
-}
-
-func (d *disk) requestCheck() {
-	select {
-	case d.checkSoon <- struct{}{}:
-	default:
-	}
-}
-
 func (w monitored) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err

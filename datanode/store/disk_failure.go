@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -122,4 +123,83 @@ func (d *disk) check(size int) error {
 		err = errors.New("read other bytes than were written")
 	}
 	return errors.Join(err, d.raw.Remove(name))
+}
+
+// noteWriteError isolates the disk if err means that it failed.
+func (d *disk) noteWriteError(err error) error {
+	if err != nil {
+		d.fail(err)
+	}
+	return err
+}
+
+// noteReadError requests a check if err means that the disk may have failed.
+func (d *disk) noteReadError(err error) error {
+	if err != nil && isDiskError(err) {
+		d.requestCheck()
+	}
+	return err
+}
+
+func (d *disk) requestCheck() {
+	select {
+	case d.checkSoon <- struct{}{}:
+	default:
+	}
+}
+
+// isDiskError reports whether err means that the disk failed, and not only a file or a
+// sector.
+func isDiskError(err error) bool {
+	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENODEV)
+}
+
+// fail isolates the disk if err means that it failed.
+func (d *disk) fail(err error) {
+	if isDiskError(err) {
+		d.isolate(err, false)
+	}
+}
+
+// isolate takes the disk out of use until the next start. With hanging set, all callers
+// that wait for it return, and nothing uses the disk again.
+func (d *disk) isolate(err error, hanging bool) {
+	d.mu.Lock()
+	first := d.failed == nil
+	if first {
+		d.failed = err
+	}
+	if hanging && !d.hanging {
+		d.hanging = true
+		close(d.hung)
+	}
+	d.mu.Unlock()
+	if first {
+		d.onFail(err)
+	}
+}
+
+// usable returns nil, or why the disk is isolated.
+func (d *disk) usable() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failure()
+}
+
+func (d *disk) failure() error {
+	if d.failed == nil {
+		return nil
+	}
+	return ozerr.Wrap(ozerr.DiskFailed, d.failed, "disk %s has failed", d.Dir)
+}
+
+// responds returns an error if the disk is known to hang. An isolated disk that responds
+// can still be read.
+func (d *disk) responds() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.hanging {
+		return d.failure()
+	}
+	return nil
 }

@@ -102,3 +102,19 @@ func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 	}
 	return pool[i]
 }
+
+// safest returns the candidates that add the least exposure to existing replicas.
+func safest(candidates []Candidate, replicas []Place, exposure func([]Place, Place) int) []Candidate {
+	var best []Candidate
+	least := 0
+	for _, c := range candidates {
+		e := exposure(replicas, c.Place)
+		if best == nil || e < least {
+			best, least = best[:0], e
+		}
+		if e == least {
+			best = append(best, c)
+		}
+	}
+	return best
+}

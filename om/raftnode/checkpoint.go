@@ -1,0 +1,186 @@
+package raftnode
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/failpoint"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+const (
+	markerTick = time.Second
+	spoolKept  = 10 * time.Minute
+)
+
+// markerLoop limits the replay after a crash. After MarkerEntries entries, MarkerRequests
+// requests, or MarkerPeriod with any activity, it makes the table durable and lets raft
+// shorten its log.
+func (n *Node) markerLoop() {
+	lastIndex, lastRequests, lastTime := n.fsm.applied.get(), n.fsm.requests.Load(), time.Now()
+	spoolDue := time.Now().Add(spoolKept)
+	noted := ""
+	for range ticks.Every(n.ctx, markerTick) {
+		now := time.Now()
+		if id := n.Cluster(); id != noted {
+			noted = id
+			if err := n.noteCluster(); err != nil {
+				noted = "" // try again
+				n.log.Warn().Err(err).Msg("could not write the cluster's id")
+			}
+		}
+		if now.After(spoolDue) {
+			spoolDue = now.Add(spoolKept)
+			if err := n.snaps.dropSpool(); err != nil {
+				n.log.Warn().Err(err).Msg("drop snapshot spool")
+			}
+		}
+		applied := n.fsm.applied.get()
+		fresh := applied - min(lastIndex, applied)
+		requests := n.fsm.requests.Load()
+		many := fresh >= n.cfg.MarkerEntries ||
+			(n.cfg.MarkerRequests > 0 && requests-lastRequests >= n.cfg.MarkerRequests)
+		if fresh == 0 || (!many && now.Sub(lastTime) < n.cfg.MarkerPeriod) {
+			continue
+		}
+		lastIndex, lastRequests, lastTime = applied, requests, now
+		if err := n.Mark(); err != nil {
+			n.log.Warn().Err(err).Msg("could not write a durable marker, will retry")
+		}
+	}
+}
+
+// Mark makes everything applied durable and shortens the log. raft calls this a snapshot.
+func (n *Node) Mark() error {
+	err := n.raft.Snapshot().Error()
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return nil
+	}
+	return err
+}
+
+// index returns the index of the marker, 0 if there is none. It does not take s.mu, which is held during
+// the export of a snapshot.
+func (s *snapshots) index() uint64 { return s.logs.covered.Load() }
+
+// Snapshot returns a snapshot that makes everything applied so far durable.
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	index, _ := f.db.Applied()
+	return &barrier{f: f, index: index}, nil
+}
+
+// barrier is a snapshot without content: the durable table itself is the snapshot.
+type barrier struct {
+	f     *fsm
+	index uint64 // applied when the snapshot was taken
+}
+
+// Persist writes the durable marker, while further entries are applied.
+func (b *barrier) Persist(s raft.SnapshotSink) error {
+	durable, err := b.f.barrier()
+	if err != nil {
+		return fmt.Errorf("barrier: %w", err)
+	}
+	if durable < b.index {
+		return fmt.Errorf("barrier at %d, below the snapshot's index %d", durable, b.index)
+	}
+	failpoint.Hit("om/before-marker")
+	defer failpoint.Hit("om/after-marker")
+	return s.(*sink).mark(b.index)
+}
+
+func (f *fsm) barrier() (uint64, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if f.ended {
+		return 0, errClosed()
+	}
+	index, _, err := f.db.Barrier()
+	return index, err
+}
+
+// Release implements raft.FSMSnapshot.
+func (b *barrier) Release() {}
+
+// mark completes a snapshot as a marker.
+func (k *sink) mark(tableIndex uint64) error {
+	k.store.mu.Lock()
+	defer k.store.mu.Unlock()
+	last, err := k.store.logs.LastIndex()
+	if err != nil {
+		return err
+	}
+	return k.store.setMarker(&marker{Meta: k.meta, TableIndex: tableIndex, LogReaches: last >= k.meta.Index})
+}
+
+// marker is the content of marker.json.
+type marker struct {
+	Meta raft.SnapshotMeta
+	// TableIndex is the index up to which the table was durable. Meta.Index may be higher,
+	// because some entries do not concern the table.
+	TableIndex uint64
+	// LogReaches is true if the log had the marker's entry when the marker was written. It is
+	// false for a received snapshot, and for markers of versions without this field.
+	LogReaches bool `json:",omitempty"`
+}
+
+// checkedMarker is the content of marker.json: the marker and its checksum.
+type checkedMarker struct {
+	CRC32C uint32
+	Marker json.RawMessage
+}
+
+// use makes m the current marker. It must be on disk already.
+func (s *snapshots) use(m *marker) {
+	s.marker = m
+	s.logs.covered.Store(m.Meta.Index)
+}
+
+// setMarker makes m durable, unless there is a newer marker: this node may finish one while a
+// received snapshot is installed. The caller holds s.mu.
+func (s *snapshots) setMarker(m *marker) error {
+	if s.marker != nil && m.Meta.Index < s.marker.Meta.Index {
+		return nil
+	}
+	body, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	checked, err := json.Marshal(checkedMarker{CRC32C: crc32c.Sum(body), Marker: body})
+	if err != nil {
+		return err
+	}
+	if err := atomicfile.ReplaceFile(filepath.Join(s.dir, markerFile), checked, atomicfile.Sync); err != nil {
+		return fmt.Errorf("write marker: %w", err)
+	}
+	s.use(m)
+	return nil
+}
+
+// readMarker returns nil if there is no marker yet.
+func readMarker(path string) (*marker, error) {
+	b, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var checked checkedMarker
+	if err := json.Unmarshal(b, &checked); err != nil {
+		return nil, fmt.Errorf("raftnode: marker %s is damaged: %w", path, err)
+	}
+	if crc32c.Sum(checked.Marker) != checked.CRC32C {
+		return nil, fmt.Errorf("raftnode: marker %s is damaged: checksum differs", path)
+	}
+	m := new(marker)
+	return m, json.Unmarshal(checked.Marker, m)
+}

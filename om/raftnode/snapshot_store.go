@@ -1,0 +1,92 @@
+package raftnode
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// snapshots is raft's snapshot store. Its newest snapshot is only a marker: a small file which
+// records that the table on disk holds every entry up to an index. When a lagging follower needs the
+// content, Open exports the current table to a spool file, because raft needs the exact size first.
+// The file is kept for a while, in case the follower tries again.
+type snapshots struct {
+	dir  string
+	fsm  *fsm
+	logs *logStore
+
+	mu       sync.Mutex
+	marker   *marker
+	spool    *snapshotFile
+	incoming *snapshotFile
+}
+
+// snapshotFile is a snapshot with content, which is sent or was received.
+type snapshotFile struct {
+	meta raft.SnapshotMeta
+	path string
+}
+
+const (
+	markerFile   = "marker.json"
+	spoolFile    = "spool.snap"
+	incomingFile = "incoming.snap"
+	// installingFile exists while a received snapshot replaces the table. Only then may the
+	// table be ahead of log and marker.
+	installingFile = "installing"
+)
+
+func openSnapshots(dir string, logs *logStore) (*snapshots, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	for _, left := range []string{spoolFile, incomingFile} {
+		if err := os.RemoveAll(filepath.Join(dir, left)); err != nil {
+			return nil, err
+		}
+	}
+	s := &snapshots{dir: dir, logs: logs}
+	m, err := readMarker(filepath.Join(dir, markerFile))
+	if err != nil {
+		return nil, err
+	}
+	if m != nil {
+		s.use(m)
+	}
+	return s, nil
+}
+
+// Create begins a snapshot. It becomes a marker if barrier.Persist calls mark, and a received
+// snapshot if bytes are written to it.
+func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration,
+	cIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	meta := raft.SnapshotMeta{
+		Version: v, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
+		Configuration: c, ConfigurationIndex: cIndex,
+	}
+	return &sink{store: s, meta: meta}, nil
+}
+
+// List returns the marker, if there is one.
+func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.marker == nil {
+		return nil, nil
+	}
+	meta := s.marker.Meta
+	return []*raft.SnapshotMeta{&meta}, nil
+}
+
+func (f *snapshotFile) open() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	r, err := os.Open(f.path)
+	if err != nil {
+		return nil, nil, err
+	}
+	meta := f.meta
+	return &meta, r, nil
+}

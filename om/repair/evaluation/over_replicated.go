@@ -1,0 +1,97 @@
+// The decision to remove surplus replicas, or to move one away from the others.
+
+package evaluation
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+)
+
+// tidy removes surplus members if the others are sufficient.
+func (j *evaluator) tidy() {
+	if j.sound < j.Factor {
+		return
+	}
+	dropped := false
+	for _, r := range j.members {
+		at := r.condition()
+		useless := at == dead || at == lacking || at == damaged || r.Node.leaving()
+		if useless && !r.Node.maintained() {
+			dropped = true
+			j.do(Action{Kind: Remove, Node: r.Node.ID})
+		}
+	}
+	switch {
+	case dropped || j.Arriving > 0:
+		return
+	case j.sound > j.Factor:
+		j.Health = OverReplicated
+		if j.sound == j.present && j.inMaintenance == 0 {
+			j.do(Action{Kind: Remove, Node: j.surplus()})
+		}
+	case j.misplaced():
+		j.Health = MisReplicated
+		j.do(Action{Kind: Copy, Safer: true})
+	}
+	j.removeSurplus()
+}
+
+// removeSurplus deletes replicas on nodes that are not members, if the members certainly hold all of
+// their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
+func (j *evaluator) removeSurplus() {
+	if j.Info.Preserved {
+		return
+	}
+	for _, r := range j.others {
+		if r.Node.inService() && !r.Busy && j.covered(r) {
+			j.do(Action{Kind: Delete, Node: r.Node.ID})
+		}
+	}
+}
+
+// covered reports whether each member is known to have all blocks that om lists, or has the same
+// content as o.
+func (j *evaluator) covered(o Replica) bool {
+	for _, r := range j.members {
+		if r.condition() == present && !r.Verified &&
+			(r.Report.Content != o.Report.Content || r.Report.Blocks != o.Report.Blocks) {
+			return false
+		}
+	}
+	return true
+}
+
+// surplus returns the member to remove: one without which the others are safest, and of those the one on
+// the node with the least free space.
+func (j *evaluator) surplus() string {
+	var list []Replica
+	var places []fleet.Place
+	for _, r := range j.members {
+		if r.Node.inService() && j.isSound(r) {
+			list, places = append(list, r), append(places, r.Node.Place)
+		}
+	}
+	best, least := 0, 0
+	for i, r := range list {
+		others := fleet.Exposure(slices.Delete(slices.Clone(places), i, i+1))
+		fuller := cmp.Or(cmp.Compare(r.Node.Free, list[best].Node.Free), cmp.Compare(r.Node.ID, list[best].Node.ID)) < 0
+		if i == 0 || others < least || (others == least && fuller) {
+			best, least = i, others
+		}
+	}
+	return list[best].Node.ID
+}
+
+// misplaced reports whether another place for one of the replicas would make the container safer.
+func (j *evaluator) misplaced() bool {
+	places := make([]fleet.Place, 0, len(j.members))
+	for _, r := range j.members {
+		if !r.Node.leaving() {
+			places = append(places, r.Node.Place)
+		}
+	}
+	return fleet.Exposure(places) > 0 && slices.ContainsFunc(j.Places,
+		func(p fleet.Place) bool { return fleet.Safer(places, p) })
+}
