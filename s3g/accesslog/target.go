@@ -3,7 +3,12 @@ package accesslog
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
 
 // Target is where the access log of a bucket goes.
@@ -32,4 +37,46 @@ func (t *Target) key(bucket string, day, now time.Time) string {
 		at = now.UTC()
 	}
 	return t.Prefix + t.Account + "/" + t.Region + "/" + bucket + at.Format("/2006/01/02/") + at.Format(format) + unique
+}
+
+// findTarget returns where the access log of a bucket goes, nil if it has none or if the target bucket
+// no longer accepts it.
+func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) {
+	source, err := s.store.GetBucket(ctx, client.S3Bucket(name), "")
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	l, ok, err := s.logging.Of(ctx, source)
+	if !ok || err != nil {
+		return nil, err
+	}
+	target, err := s.store.GetBucket(ctx, client.S3Bucket(l.TargetBucket), "")
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	if s.access.Secure {
+		delivery, err := s.delivery(ctx, source, target, l.TargetPrefix)
+		if err != nil || target.Owner != source.Owner || delivery.Denied() {
+			return nil, err
+		}
+	}
+	t := &Target{
+		Owner: identity.CanonicalID(source.Owner), Prefix: l.TargetPrefix, Account: identity.AccountID,
+		Region: s.access.RegionOf(source),
+		Put: func(ctx context.Context, key string, content []byte) error {
+			return s.putLog(ctx, target, key, content)
+		},
+	}
+	if l.KeyFormat != nil && l.KeyFormat.Partitioned != nil {
+		t.Partitioned, t.ByDelivery = true, l.KeyFormat.Partitioned.DateSource != "EventTime"
+	}
+	return t, nil
+}
+
+// unlessMissing returns nil for the error that a bucket does not exist, otherwise err.
+func unlessMissing(err error) error {
+	if errors.Is(err, ozerr.BucketNotFound) {
+		return nil
+	}
+	return err
 }

@@ -63,3 +63,94 @@ func PublicGrants(grants []Grant) bool {
 
 // awsExec is the canonical id of the AWS service in aws-exec-read.
 const awsExec = "6aa5a366c34c1cbe25dc49211496e913e0351eb0e8c37aa3477e40942ec6b97c"
+
+// byGrant decides by ACL and ownership.
+func (q *Question) byGrant(n need) Decision {
+	switch n {
+	case needSigned:
+		if q.actsForAccount() {
+			return deny("no policy allows it")
+		}
+		return allow("signed")
+	case needBucketOwner:
+		if q.OwnAccessKeys && !q.actsForAccount() {
+			return allow("users may manage their own access keys")
+		}
+		if q.actsForAccount() || q.ARN != "" {
+			return deny("no policy allows it")
+		}
+		if q.ownsBucket() {
+			return allow("the caller owns the bucket")
+		}
+		return deny("not the owner of the bucket, and no policy allows it")
+	case needInitiator:
+		if q.ownsBucket() || (q.Caller != "" && !q.actsForAccount() && q.Object != nil && q.Object.Owner == q.Caller) {
+			return allow("the caller began the upload or owns the bucket")
+		}
+		return deny("neither the initiator of the upload nor the owner of the bucket")
+	case needObjectOwner:
+		if q.ownsObject() {
+			return allow("the caller owns the object")
+		}
+		return deny("not the owner of the object, and no policy allows it")
+	}
+	what, owner, owns := "bucket", q.Bucket.Owner, q.ownsBucket()
+	grants := q.Bucket.Grants
+	if n.ofObject() {
+		what, owner, owns, grants = "object", q.objectOwner(), q.ownsObject(), q.Object.Grants
+	}
+	if owns && q.ownersOwn(n) {
+		return allow("the caller owns the %s", what)
+	}
+	if grants == nil || q.Bucket.Ownership == BucketOwnerEnforced {
+		grants = []Grant{{ID: identity.CanonicalID(owner), Permission: FullControl}}
+	}
+	return q.byACL(grants, n.permission(), what)
+}
+
+// ownersOwn reports whether owners have a right regardless of the ACL. These are the rights to read
+// and write the ACL, and to delete objects in their bucket.
+func (q *Question) ownersOwn(n need) bool {
+	switch n {
+	case needBucketReadACP, needBucketWriteACP, needObjectReadACP, needObjectWriteACP:
+		return true
+	}
+	return q.Action == "s3:DeleteObject"
+}
+
+func (q *Question) byACL(grants []Grant, permission, what string) Decision {
+	ignored := false
+	for i := range grants {
+		g := &grants[i]
+		if !g.gives(q.grantee(), permission) {
+			continue
+		}
+		if g.public() && q.Bucket.IgnorePublicACLs {
+			ignored = true
+			continue
+		}
+		return allow("the ACL of the %s grants %s%s", what, g.Permission, toWhom(g))
+	}
+	if ignored {
+		return deny("public ACLs are ignored, and nothing else grants %s", permission)
+	}
+	return deny("neither policy nor the ACL of the %s grants %s", what, permission)
+}
+
+func toWhom(g *Grant) string {
+	switch g.URI {
+	case identity.AllUsers:
+		return " to everyone"
+	case identity.AuthenticatedUsers:
+		return " to every user"
+	}
+	return ""
+}
+
+// grantee returns the name of the caller in ACLs.
+func (q *Question) grantee() string {
+	if q.actsForAccount() && q.Principal != nil {
+		return q.Principal.Name
+	}
+	return q.Caller
+}

@@ -144,7 +144,7 @@ func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
 	case s == nil:
 		return q.byGrant(n), false
 	}
-	reason := q.weak(n)
+	reason := q.whyAllowIgnored(n)
 	if reason == "" {
 		return allow("policy %s allows it", s.name()), true
 	}
@@ -154,10 +154,10 @@ func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
 	return deny("%s", reason), false
 }
 
-// weak returns why an Allow of the bucket policy has no effect, "" if it has one. It has no effect
+// whyAllowIgnored returns why an Allow of the bucket policy has no effect, "" if it has one. It has no effect
 // if the policy is public and the bucket restricts public policies, or if the object does not
 // belong to the owner of the bucket.
-func (q *Question) weak(n need) string {
+func (q *Question) whyAllowIgnored(n need) string {
 	switch {
 	case q.restricted():
 		return "the policy is public, which the bucket restricts to its owner"
@@ -211,110 +211,19 @@ func (q *Question) missing() Decision {
 	return allow("the object does not exist and the caller may list the bucket")
 }
 
-// byGrant decides by ACL and ownership.
-func (q *Question) byGrant(n need) Decision {
-	switch n {
-	case needSigned:
-		if q.managed() {
-			return deny("no policy allows it")
-		}
-		return allow("signed")
-	case needBucketOwner:
-		if q.OwnAccessKeys && !q.managed() {
-			return allow("users may manage their own access keys")
-		}
-		if q.managed() || q.ARN != "" {
-			return deny("no policy allows it")
-		}
-		if q.ownsBucket() {
-			return allow("the caller owns the bucket")
-		}
-		return deny("not the owner of the bucket, and no policy allows it")
-	case needInitiator:
-		if q.ownsBucket() || (q.Caller != "" && !q.managed() && q.Object != nil && q.Object.Owner == q.Caller) {
-			return allow("the caller began the upload or owns the bucket")
-		}
-		return deny("neither the initiator of the upload nor the owner of the bucket")
-	case needObjectOwner:
-		if q.ownsObject() {
-			return allow("the caller owns the object")
-		}
-		return deny("not the owner of the object, and no policy allows it")
-	}
-	what, owner, owns := "bucket", q.Bucket.Owner, q.ownsBucket()
-	grants := q.Bucket.Grants
-	if n.ofObject() {
-		what, owner, owns, grants = "object", q.objectOwner(), q.ownsObject(), q.Object.Grants
-	}
-	if owns && q.ownersOwn(n) {
-		return allow("the caller owns the %s", what)
-	}
-	if grants == nil || q.Bucket.Ownership == BucketOwnerEnforced {
-		grants = []Grant{{ID: identity.CanonicalID(owner), Permission: FullControl}}
-	}
-	return q.byACL(grants, n.permission(), what)
-}
-
-// ownersOwn reports whether owners have a right regardless of the ACL. These are the rights to read
-// and write the ACL, and to delete objects in their bucket.
-func (q *Question) ownersOwn(n need) bool {
-	switch n {
-	case needBucketReadACP, needBucketWriteACP, needObjectReadACP, needObjectWriteACP:
-		return true
-	}
-	return q.Action == "s3:DeleteObject"
-}
-
-func (q *Question) byACL(grants []Grant, permission, what string) Decision {
-	ignored := false
-	for i := range grants {
-		g := &grants[i]
-		if !g.gives(q.grantee(), permission) {
-			continue
-		}
-		if g.public() && q.Bucket.IgnorePublicACLs {
-			ignored = true
-			continue
-		}
-		return allow("the ACL of the %s grants %s%s", what, g.Permission, toWhom(g))
-	}
-	if ignored {
-		return deny("public ACLs are ignored, and nothing else grants %s", permission)
-	}
-	return deny("neither policy nor the ACL of the %s grants %s", what, permission)
-}
-
-func toWhom(g *Grant) string {
-	switch g.URI {
-	case identity.AllUsers:
-		return " to everyone"
-	case identity.AuthenticatedUsers:
-		return " to every user"
-	}
-	return ""
-}
-
 func (q *Question) isRoot() bool { return q.Principal != nil && q.Principal.Root }
 
-// managed reports whether the caller belongs to the account. Such callers only have the rights that
-// policies and ACLs grant, and the account owns what they create.
-func (q *Question) managed() bool { return q.Caller == identity.Account }
-
-// grantee returns the name of the caller in ACLs.
-func (q *Question) grantee() string {
-	if q.managed() && q.Principal != nil {
-		return q.Principal.Name
-	}
-	return q.Caller
-}
+// actsForAccount reports whether the caller acts in the name of the account. Such callers only have the rights
+// that policies and ACLs grant, and the account owns what they create.
+func (q *Question) actsForAccount() bool { return q.Caller == identity.Account }
 
 // ofOwner reports whether the bucket belongs to the caller or to the caller's account.
 func (q *Question) ofOwner() bool { return q.Caller != "" && q.Caller == q.Bucket.Owner }
 
-func (q *Question) ownsBucket() bool { return q.ofOwner() && !q.managed() }
+func (q *Question) ownsBucket() bool { return q.ofOwner() && !q.actsForAccount() }
 
 func (q *Question) ownsObject() bool {
-	if q.managed() { // may write objects with an ACL that shares nothing
+	if q.actsForAccount() { // may write objects with an ACL that shares nothing
 		return q.Object.New && !q.Shares && needs[q.Action] == needObjectWriteACP
 	}
 	return q.Object.New || (q.Caller != "" && q.Caller == q.objectOwner())
@@ -328,33 +237,6 @@ func (q *Question) objectOwner() string {
 		return q.Bucket.Owner
 	}
 	return q.Object.Owner
-}
-
-// DecideTrust decides whether the caller may assume the role with that trust policy, which must
-// allow it. If the policy only names the account, an identity policy of the caller must allow it
-// too.
-func (q *Question) DecideTrust(trust *Policy) Decision {
-	return q.within(func() Decision { return q.decideTrust(trust) })
-}
-
-func (q *Question) decideTrust(trust *Policy) Decision {
-	if by, s := q.Principal.denial(q); s != nil {
-		return deny("%s of policy %s denies it", s.name(), by)
-	}
-	s, how := trust.find(q)
-	switch {
-	case s == nil:
-		return deny("the trust policy of the role does not allow it")
-	case !s.allow:
-		return deny("%s of the trust policy denies it", s.name())
-	case how != accountNamed, q.isRoot():
-		return q.Principal.limit(q, how, allow("%s of the trust policy allows it", s.name()))
-	}
-	d, ok := q.Principal.allowed(q)
-	if !ok {
-		return deny("the trust policy leaves it to the identity policies, and none allows it")
-	}
-	return q.Principal.limit(q, notNamed, d)
 }
 
 // Denied reports whether a policy explicitly denies the action, or may do so beyond the budget.

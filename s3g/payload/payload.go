@@ -4,16 +4,12 @@
 package payload
 
 import (
-	"bytes"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"io"
 	"math"
 	"net/http"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -212,71 +208,6 @@ func (b *Body) complete() error {
 			WithField("MinSizeAllowed", strconv.FormatInt(b.minSize, 10))
 	}
 	return io.EOF
-}
-
-// verify compares a complete body with the announced digests, once. err stays io.EOF if they
-// match.
-func (b *Body) verify() {
-	if b.verified {
-		return
-	}
-	b.verified = true
-	b.digests.finish()
-	for _, check := range [...]func(*Body) error{(*Body).checkSHA256, (*Body).checkMD5, (*Body).checkChecksum} {
-		if err := check(b); err != nil {
-			b.err = err
-			return
-		}
-	}
-	b.result.Size = b.size
-	b.result.MD5 = hex.EncodeToString(b.sum(b.iMD5))
-	for _, a := range [...]*algorithm{b.claims.algorithm, b.added} {
-		if a != nil {
-			sum := base64.StdEncoding.EncodeToString(b.sum(b.digests.add(a)))
-			b.result.Checksums = append(b.result.Checksums, Checksum{Algorithm: a.name, Value: sum})
-		}
-	}
-}
-
-func (b *Body) sum(i int) []byte { return b.digests.sums[i].hash.Sum(b.buf[:0]) }
-
-func (b *Body) checkSHA256() error {
-	if b.iSHA256 < 0 {
-		return nil
-	}
-	if got := b.sum(b.iSHA256); !bytes.Equal(got, b.claims.sha256) {
-		return s3err.XAmzContentSHA256Mismatch.
-			WithField("ClientComputedContentSHA256", hex.EncodeToString(b.claims.sha256)).
-			WithField("S3ComputedContentSHA256", hex.EncodeToString(got))
-	}
-	return nil
-}
-
-func (b *Body) checkMD5() error {
-	if b.claims.md5 == nil {
-		return nil
-	}
-	if got := b.sum(b.iMD5); !bytes.Equal(got, b.claims.md5) {
-		return s3err.BadDigest.
-			WithField("ExpectedDigest", hex.EncodeToString(b.claims.md5)).
-			WithField("CalculatedDigest", base64.StdEncoding.EncodeToString(got))
-	}
-	return nil
-}
-
-// checkChecksum checks the checksum in the header or the trailer.
-func (b *Body) checkChecksum() error {
-	want := b.claims.checksum
-	if t := b.claims.trailer; t != nil {
-		if want = t.decode(b.chunks.trailer()); want == nil {
-			return s3err.InvalidRequest.Withf("Value for %s trailing header is invalid.", strings.ToLower(t.header))
-		}
-	}
-	if want != nil && !bytes.Equal(b.sum(b.iChecked), want) {
-		return s3err.BadDigest.Withf("The %s you specified did not match the calculated checksum.",
-			b.claims.algorithm.name)
-	}
-	return nil
 }
 
 // errUnread is a programming error: Digests was called before the end of the body.

@@ -126,10 +126,10 @@ func importSummary(p *s3import.Progress, elapsed time.Duration) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "Copied %s (%s) in %s.\n", objectsText(p.Copied.Load()), bytesText(p.CopiedBytes.Load()),
 		elapsed.Round(100*time.Millisecond))
-	if n := p.Present.Load() - p.Kept.Load(); n > 0 {
+	if n := p.Present.Load() - p.NewerHere.Load(); n > 0 {
 		fmt.Fprintf(&s, "Found %s here already.\n", objectsText(n))
 	}
-	if n := p.Kept.Load(); n > 0 {
+	if n := p.NewerHere.Load(); n > 0 {
 		fmt.Fprintf(&s, "Kept %s with newer content here.\n", objectsText(n))
 	}
 	if n := p.Unchecked.Load(); n > 0 {

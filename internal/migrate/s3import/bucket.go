@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"sync"
 
@@ -26,9 +25,6 @@ type bucketImport struct {
 	mu      sync.Mutex
 	reasons map[string]error // why keys could not be copied, for the final comparison
 }
-
-// maxReasons bounds the memory for reasons.
-const maxReasons = 10_000
 
 // prepare creates a bucket, so that clients can use it while it is copied. It returns nil if the
 // bucket cannot be copied, and an error only if the import cannot continue.
@@ -118,107 +114,6 @@ func (b *bucketImport) find(ctx context.Context, key string) (source, here []ver
 		here, err = b.to.listed(ctx, b.name, key, true) // a GET could be answered by the source
 	}
 	return source, here, err
-}
-
-// missing returns the versions of an object that must be copied. kept means that the object here
-// is newer and stays, because an import never replaces objects that clients have written here.
-func (b *bucketImport) missing(ctx context.Context, o object,
-	here []version) (missing []version, kept bool, err error) {
-	if b.versioned {
-		return missingVersions(o.versions, here), false, nil
-	}
-	if len(o.versions) == 0 || len(here) == 0 {
-		return o.versions, false, nil
-	}
-	switch compare(o.versions[0], here[len(here)-1]) {
-	case same:
-		return nil, false, nil
-	case newer:
-		return nil, true, nil
-	case tied: // the source is newer if the object here is a copy of it
-		h, err := b.to.send(ctx, request{method: http.MethodHead, bucket: b.name, key: o.key})
-		if err != nil && status(err) != http.StatusNotFound {
-			return nil, false, err
-		}
-		if h.Get("X-Amz-Replication-Status") != "REPLICA" {
-			return nil, true, nil
-		}
-	}
-	return o.versions, false, nil
-}
-
-// attempts is how often the copy of an object starts again because the object has changed.
-const attempts = 5
-
-// copy copies the missing versions of an object. It returns an error only if the import cannot
-// continue. The final comparison reports what is missing.
-func (b *bucketImport) copy(ctx context.Context, o object, here []version) error {
-	missing, _, err := b.missing(ctx, o, here)
-	if err != nil {
-		return b.failed(b.to, err)
-	}
-	b.progress.Present.Add(int64(len(o.versions) - len(missing)))
-	b.progress.PresentBytes.Add(sizeOf(o.versions) - sizeOf(missing))
-	for range attempts {
-		if len(missing) == 0 {
-			return nil
-		}
-		if err = b.versions(ctx, o.key, missing, here); !errors.Is(err, errChanged) {
-			return b.remember(ctx, o.key, err)
-		}
-		if o.versions, here, err = b.find(ctx, o.key); err == nil {
-			missing, _, err = b.missing(ctx, o, here)
-		}
-		if err != nil {
-			return b.remember(ctx, o.key, err)
-		}
-	}
-	return b.remember(ctx, o.key, errChanged)
-}
-
-// remember records why a key could not be copied. It returns an error if no other key can be
-// copied either.
-func (b *bucketImport) remember(ctx context.Context, key string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return b.failed(b.from, ctx.Err())
-	case hopeless(err):
-		return b.failed(b.from, err)
-	case status(err) == 0 && !errors.Is(err, errChanged):
-		if down := b.reachable(ctx); down != nil {
-			return down
-		}
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.reasons) < maxReasons {
-		b.reasons[key] = err
-	}
-	return nil
-}
-
-// check reports an object that was not copied completely.
-func (b *bucketImport) check(ctx context.Context, o object, here []version) error {
-	missing, kept, err := b.missing(ctx, o, here)
-	if err != nil {
-		return b.failed(b.to, err)
-	}
-	b.mu.Lock()
-	reason := b.reasons[o.key]
-	b.mu.Unlock()
-	switch {
-	case len(o.versions) == 0:
-		b.problem(b.name, o.key, "the source does not have this key")
-	case kept:
-		b.progress.Kept.Add(1)
-	case len(missing) > 0 && reason != nil:
-		b.problem(b.name, o.key, describe(reason))
-	case len(missing) > 0:
-		b.problem(b.name, o.key, "changed during the import. Run the same command again to copy it")
-	}
-	return nil
 }
 
 // usable reports whether the bucket could not be created because it exists here, and may be used.

@@ -22,12 +22,41 @@ import (
 // errChanged means that the object, here or at the source, has changed since it was listed.
 var errChanged = errors.New("the object changes faster than it can be copied")
 
+// attempts is how often the copy of an object starts again because the object has changed.
+const attempts = 5
+
+// copy copies the missing versions of an object. It returns an error only if the import cannot
+// continue. The final comparison reports what is missing.
+func (b *bucketImport) copy(ctx context.Context, o object, here []version) error {
+	missing, _, err := b.missing(ctx, o, here)
+	if err != nil {
+		return b.failed(b.to, err)
+	}
+	b.progress.Present.Add(int64(len(o.versions) - len(missing)))
+	b.progress.PresentBytes.Add(sizeOf(o.versions) - sizeOf(missing))
+	for range attempts {
+		if len(missing) == 0 {
+			return nil
+		}
+		if err = b.versions(ctx, o.key, missing, here); !errors.Is(err, errChanged) {
+			return b.remember(ctx, o.key, err)
+		}
+		if o.versions, here, err = b.find(ctx, o.key); err == nil {
+			missing, _, err = b.missing(ctx, o, here)
+		}
+		if err != nil {
+			return b.remember(ctx, o.key, err)
+		}
+	}
+	return b.remember(ctx, o.key, errChanged)
+}
+
 // versions adds versions to a key. This store sorts them by date. here lists the existing versions.
 func (b *bucketImport) versions(ctx context.Context, key string, missing, here []version) error {
 	for _, v := range missing {
 		c := copied{key: key, version: v}
 		if b.versioned {
-			c.id = keptID(v.id)
+			c.id = destinationID(v.id)
 		} else {
 			c.guard = onlyAfter(here)
 		}

@@ -28,6 +28,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/mini-ozone/mini-ozone/internal/minio/api"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -79,7 +80,7 @@ type Progress struct {
 	Counted               atomic.Bool  // whether Total is complete
 	Present, PresentBytes atomic.Int64 // were here before
 	Copied, CopiedBytes   atomic.Int64
-	Kept                  atomic.Int64 // objects that are newer here than at the source
+	NewerHere             atomic.Int64 // objects that are newer here than at the source
 	Unchecked             atomic.Int64 // copied versions for which the source has no digest
 	Problems              atomic.Int64
 }
@@ -186,6 +187,16 @@ func (im *importer) reachable(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// findAPI finds out whether the source has MinIO's admin API, and therefore users and quotas.
+func (im *importer) findAPI(ctx context.Context) error {
+	_, err := im.from.admin.Send(ctx, http.MethodGet, "info", nil, nil)
+	_, known := errors.AsType[*api.Error](err)
+	if im.minio = err == nil || known; im.minio || errors.Is(err, api.ErrNoAPI) {
+		return nil
+	}
+	return im.failed(im.from, err)
 }
 
 // failed returns the error with which the import ends because of a store.

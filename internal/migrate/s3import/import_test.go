@@ -177,8 +177,8 @@ func TestObjects(t *testing.T) {
 	if err := s.to.RemoveObject(t.Context(), "photos", "empty", minio.RemoveObjectOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if p := s.must(); p.Copied.Load() != 2 || p.Kept.Load() != 1 {
-		t.Errorf("the third import copied %d and kept %d", p.Copied.Load(), p.Kept.Load())
+	if p := s.must(); p.Copied.Load() != 2 || p.NewerHere.Load() != 1 {
+		t.Errorf("the third import copied %d and kept %d", p.Copied.Load(), p.NewerHere.Load())
 	}
 	if o, err := s.to.StatObject(t.Context(), "photos", "dir/x", minio.StatObjectOptions{}); err != nil || o.Size != int64(len("newer here")) {
 		t.Errorf("the object that is newer here: %+v, %v", o, err)
@@ -527,8 +527,8 @@ func TestChangesDuringTheImport(t *testing.T) {
 		return false
 	})
 	p := s.must()
-	if p.Kept.Load() != 1 {
-		t.Errorf("kept %d", p.Kept.Load())
+	if p.NewerHere.Load() != 1 {
+		t.Errorf("kept %d", p.NewerHere.Load())
 	}
 	for key, size := range map[string]int{"changes": len("new content"), "switched": len("written by a client")} {
 		if o, err := s.to.StatObject(t.Context(), "bkt", key, minio.StatObjectOptions{}); err != nil || o.Size != int64(size) {

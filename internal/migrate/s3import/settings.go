@@ -14,6 +14,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/minio/api"
 )
 
 // settings is where the settings of buckets come from.
@@ -60,7 +62,7 @@ func (b *bucketImport) copySetting(ctx context.Context, name string) {
 		if doc == nil || err != nil {
 			return err
 		}
-		if kept, err := b.keeps(ctx, name, doc); kept || err != nil {
+		if same, err := b.hasSetting(ctx, name, doc); same || err != nil {
 			return err
 		}
 		return b.to.set(ctx, b.name, name, doc)
@@ -74,8 +76,9 @@ func (b *bucketImport) copySetting(ctx context.Context, name string) {
 	b.reportSetting(ctx, name, err)
 }
 
-// keeps reports whether an existing bucket already has the setting. If it has a different one, the error is errDiffers.
-func (b *bucketImport) keeps(ctx context.Context, name string, doc []byte) (bool, error) {
+// hasSetting reports whether an existing bucket already has the setting. If it has a different one, the error is
+// errDiffers.
+func (b *bucketImport) hasSetting(ctx context.Context, name string, doc []byte) (bool, error) {
 	if b.created || b.Overwrite {
 		return false, nil
 	}
@@ -191,5 +194,37 @@ func (s *store) set(ctx context.Context, bucket, name string, doc []byte) error 
 		header: http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}},
 		body:   bytes.NewReader(doc), size: int64(len(doc)),
 	})
+	return err
+}
+
+// quota returns the size limit of a bucket in bytes, 0 for none.
+func (s *store) quota(ctx context.Context, bucket string) (uint64, error) {
+	response, err := s.admin.Send(ctx, http.MethodGet, "get-bucket-quota", url.Values{"bucket": {bucket}}, nil)
+	if err != nil {
+		return 0, err
+	}
+	return readQuota(response)
+}
+
+// readQuota returns the bytes of a quota of MinIO.
+func readQuota(doc []byte) (uint64, error) {
+	var q api.Quota
+	err := json.Unmarshal(doc, &q)
+	return q.Bytes(), err
+}
+
+func (b *bucketImport) copyQuota(ctx context.Context) error {
+	size, err := b.settings.quota(ctx, b.name)
+	if err != nil || size == 0 {
+		return err
+	}
+	switch now, err := b.to.quota(ctx, b.name); {
+	case err != nil || now == size:
+		return err
+	case now != 0 && !b.Overwrite:
+		return errDiffers
+	}
+	doc := api.NewQuota(size).JSON()
+	_, err = b.to.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {b.name}}, doc)
 	return err
 }

@@ -33,10 +33,6 @@ type task func() (any, error)
 // file is a response that is a zip file.
 type file []byte
 
-// need is an action that the caller must be allowed to perform. policy is the ARN of the policy that
-// it is about, "" for none. user is the user that it is about, "" for the one in the form.
-type need struct{ action, policy, user string }
-
 func (c *call) execute(op *operation) (any, error) {
 	if op.sealed && c.Secret == "" {
 		return nil, errOpen
@@ -55,33 +51,6 @@ func (c *call) execute(op *operation) (any, error) {
 		return nil, err
 	}
 	return run()
-}
-
-// authorize decides whether the caller may perform an operation: all actions that it needs.
-func (c *call) authorize(op *operation) error {
-	if len(c.needs)+len(op.needs) == 0 {
-		return s3err.AccessDenied
-	}
-	policy := c.Form.Get("PolicyArn")
-	for _, n := range c.needs {
-		if err := c.allow(n, aliases[n.action]); err != nil {
-			return err
-		}
-	}
-	for _, action := range op.needs {
-		if err := c.allow(need{action: action, policy: policy}, op.alias); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *call) allow(n need, alias string) error {
-	c.Form.Set("PolicyArn", n.policy)
-	if n.user != "" {
-		c.Form.Set("UserName", n.user)
-	}
-	return c.iam.Authorize(c.ctx, c.Request, n.action, alias, c.resource)
 }
 
 // derive encrypts or decrypts a document with a key that is derived from the caller's secret. Callers take turns.

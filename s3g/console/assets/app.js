@@ -2,7 +2,7 @@
 // what the page shows: page (overview, buckets or access), or bucket, view, prefix, search, sort, deleted, at and object.
 
 import { close, h, icon, problem } from './dom.js';
-import { accessPage, ownKeysPage } from './access.js';
+import { accessPage, ownKeysPage } from './iam_pages.js';
 import { bucketsPage } from './buckets.js';
 import { historyPage } from './history.js';
 import { objectDialog } from './object.js';

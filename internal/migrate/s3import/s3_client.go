@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -172,98 +170,4 @@ func describe(err error) string {
 		return e.Code + ": " + e.Message
 	}
 	return err.Error()
-}
-
-// object is a key with its versions, the oldest first.
-type object struct {
-	key      string
-	versions []version
-}
-
-// version is one version of an object, or a delete marker.
-type version struct {
-	id       string // "" in a bucket without versions
-	etag     string
-	size     int64
-	modified time.Time // listings may include fractions of a second, headers do not
-	marker   bool
-}
-
-func versionOf(o *minio.ObjectInfo) version {
-	return version{id: o.VersionID, etag: o.ETag, size: o.Size, modified: o.LastModified, marker: o.IsDeleteMarker}
-}
-
-// objects lists a bucket in the order of its keys. A failure is the last element.
-func (s *store) objects(ctx context.Context, bucket, prefix string, versions bool) iter.Seq2[object, error] {
-	return func(yield func(object, error) bool) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		var o object
-		for info := range s.core.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{
-			Prefix: prefix, Recursive: true, WithVersions: versions, FetchOwner: new(false),
-		}) {
-			if info.Err != nil {
-				yield(object{}, info.Err)
-				return
-			}
-			if len(o.versions) > 0 && info.Key != o.key {
-				oldestFirst(o.versions)
-				if !yield(o, nil) {
-					return
-				}
-				o = object{}
-			}
-			o.key = info.Key
-			o.versions = append(o.versions, versionOf(&info))
-		}
-		if err := ctx.Err(); err != nil { // minio-go ends a canceled listing without an error
-			yield(object{}, err)
-			return
-		}
-		if len(o.versions) > 0 {
-			oldestFirst(o.versions)
-			yield(o, nil)
-		}
-	}
-}
-
-// oldestFirst reverses the versions of a listing. Versions with the same date, which many stores have
-// only in seconds, get dates a nanosecond apart, because this store puts copies in order by date.
-func oldestFirst(versions []version) {
-	slices.Reverse(versions)
-	for i := range versions[1:] {
-		if before := versions[i].modified; !versions[i+1].modified.After(before) {
-			versions[i+1].modified = before.Add(1)
-		}
-	}
-}
-
-// listed returns the versions of one key, the oldest first, as the listing shows them.
-func (s *store) listed(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
-	for o, err := range s.objects(ctx, bucket, key, versions) {
-		if err != nil {
-			return nil, err
-		}
-		if o.key == key {
-			return o.versions, nil
-		}
-		break // a key comes before all others that begin with it
-	}
-	return nil, nil
-}
-
-// find returns the versions of one key, the oldest first. It also finds a key that listings
-// hide, but then only its current version.
-func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
-	if found, err := s.listed(ctx, bucket, key, versions); found != nil || err != nil {
-		return found, err
-	}
-	info, err := s.core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
-	if status(err) == http.StatusNotFound {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return []version{versionOf(&info)}, nil
 }

@@ -5,14 +5,9 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
-	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
-	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
 // Spec is the encryption that the headers of a write specify.
@@ -95,52 +90,3 @@ func kmsContext(h http.Header) (string, error) {
 func encryptionArgument(value, why string) error {
 	return s3err.Argument(strings.ToLower(request.SSEHeader), value, why)
 }
-
-// DefaultEncryption returns the default encryption of a bucket.
-func DefaultEncryption(b client.Bucket) Spec {
-	if b.Encryption == nil {
-		return Spec{}
-	}
-	return Spec{Algorithm: b.Encryption.Algorithm, KeyID: b.Encryption.KeyID, bucketKey: b.Encryption.BucketKey}
-}
-
-// CheckDefault checks a configuration. It must have one rule, with an encryption that this
-// gateway supports, so that later PUT requests do not fail.
-func (k *Service) CheckDefault(doc *s3xml.ServerSideEncryptionConfiguration) (e client.DefaultEncryption, err error) {
-	if len(doc.Rules) != 1 || doc.Rules[0].Default == nil {
-		return e, s3err.MalformedXML
-	}
-	rule := &doc.Rules[0]
-	e = client.DefaultEncryption{Algorithm: rule.Default.SSEAlgorithm, KeyID: rule.Default.KMSMasterKeyID}
-	if rule.BucketKey != nil {
-		e.BucketKey = *rule.BucketKey
-	}
-	switch e.Algorithm {
-	case request.AlgorithmAES:
-		if e.KeyID != "" {
-			return e, s3err.Argument("ApplyServerSideEncryptionByDefault", "",
-				"a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse")
-		}
-		return e, k.canManage()
-	case request.AlgorithmKMS:
-		return e, k.canKMS()
-	case request.AlgorithmDSSE:
-		return e, noDualLayer()
-	}
-	return e, s3err.MalformedXML
-}
-
-func noDualLayer() error {
-	return s3err.NotImplemented.With("Dual-layer server-side encryption (aws:kms:dsse) is not implemented.")
-}
-
-const (
-	plainTTL        = 10 * time.Second
-	maxPlainBuckets = 1000
-)
-
-// plainBuckets caches the names of buckets without default encryption, each with the time when the
-// entry expires. So a small PUT does not have to read the bucket from om first. If another gateway
-// sets a default, the entry is out of date for up to plainTTL. om then rejects unencrypted bytes
-// (ozerr.EncryptionRequired), the client gets 503, and its next attempt is encrypted.
-type plainBuckets = *lru.Cache[string, time.Time]

@@ -4,73 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/minio/api"
 	"github.com/mini-ozone/mini-ozone/internal/minio/policy"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
-
-const otherSecret = "it has another secret key here, which stays as it is"
-
-// addUser adds a user, whose access key is its name. If a policy that denies something could not be copied, the
-// user is disabled.
-func (i *importer) addUser(name string, u api.User) error {
-	failures := &i.result.Failed.Users
-	wanted := iam.Identity{Kind: iam.User, Name: name, Disabled: u.Status == api.Disabled}
-	arns, lost := i.usable(i.UserPolicies[name])
-	groups, more := i.groupsOf(name)
-	wanted.Attached, wanted.Groups = arns, groups
-	if lost = append(lost, more...); len(lost) > 0 && !wanted.Disabled {
-		wanted.Disabled = true
-		failed(failures, name, "it is disabled here, because the %s could not be copied",
-			strings.Join(lost, " and the "))
-	}
-	if !i.iam.IsRoot(name) {
-		same, err := i.putUser(&wanted)
-		if err != nil {
-			return refused(failures, name, err)
-		}
-		if i.users[name] = same; !same {
-			failed(failures, name, differs)
-			return nil
-		}
-	}
-	now, err := secretOf(i.call, name)
-	if err == nil && now != u.SecretKey {
-		if (now != "" && !i.overwrite) || i.iam.IsRoot(name) {
-			failed(failures, name, otherSecret)
-			return nil
-		}
-		err = i.iam.Directory().SetSecret(i.ctx, name, u.SecretKey)
-	}
-	if err != nil {
-		return refused(failures, name, err)
-	}
-	i.result.Added.Users = append(i.result.Added.Users, name)
-	return nil
-}
-
-// putUser creates a user. It reports whether the user has the wanted rights: one that exists keeps its own.
-func (i *importer) putUser(wanted *iam.Identity) (bool, error) {
-	s, err := i.state()
-	if err != nil {
-		return false, err
-	}
-	old, err := i.iam.Directory().Find(i.ctx, s, iam.User, wanted.Name)
-	switch {
-	case iam.HasCode(err, "NoSuchEntity"):
-		_, err = i.iam.Directory().CreateUser(i.ctx, *wanted)
-		return err == nil, err
-	case err != nil, sameRights(old, wanted):
-		return err == nil, err
-	case i.overwrite:
-		err = i.replace(wanted)
-		return err == nil, err
-	}
-	return false, nil
-}
 
 // addKey adds an access key to its user.
 func (i *importer) addKey(name string, k api.Key) error {

@@ -1,5 +1,5 @@
 // Package history gives S3 clients and the web console the past of buckets: the folders below .snapshot/
-// (paths.go, store.go), undo (undo.go), snapshots (snapshots.go) and deleted buckets (deleted_buckets.go).
+// (snapshot_paths.go, store.go), undo (undo.go), snapshots (snapshots.go) and deleted buckets (deleted_buckets.go).
 package history
 
 import (

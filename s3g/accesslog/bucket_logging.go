@@ -1,7 +1,6 @@
 package accesslog
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -16,7 +15,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/cache"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
-	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
@@ -167,72 +165,4 @@ func parseLogging(content []byte) (*s3xml.LoggingEnabled, error) {
 		return nil, errors.Join(errors.New("invalid logging configuration"), err)
 	}
 	return doc.LoggingEnabled, nil
-}
-
-// findTarget returns where the access log of a bucket goes, nil if it has none or if the target bucket
-// no longer accepts it.
-func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) {
-	source, err := s.store.GetBucket(ctx, client.S3Bucket(name), "")
-	if err != nil {
-		return nil, unlessMissing(err)
-	}
-	l, ok, err := s.logging.Of(ctx, source)
-	if !ok || err != nil {
-		return nil, err
-	}
-	target, err := s.store.GetBucket(ctx, client.S3Bucket(l.TargetBucket), "")
-	if err != nil {
-		return nil, unlessMissing(err)
-	}
-	if s.access.Secure {
-		delivery, err := s.delivery(ctx, source, target, l.TargetPrefix)
-		if err != nil || target.Owner != source.Owner || delivery.Denied() {
-			return nil, err
-		}
-	}
-	t := &Target{
-		Owner: identity.CanonicalID(source.Owner), Prefix: l.TargetPrefix, Account: identity.AccountID,
-		Region: s.access.RegionOf(source),
-		Put: func(ctx context.Context, key string, content []byte) error {
-			return s.putLog(ctx, target, key, content)
-		},
-	}
-	if l.KeyFormat != nil && l.KeyFormat.Partitioned != nil {
-		t.Partitioned, t.ByDelivery = true, l.KeyFormat.Partitioned.DateSource != "EventTime"
-	}
-	return t, nil
-}
-
-// unlessMissing returns nil for the error that a bucket does not exist, otherwise err.
-func unlessMissing(err error) error {
-	if errors.Is(err, ozerr.BucketNotFound) {
-		return nil
-	}
-	return err
-}
-
-// putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default
-// encryption.
-func (s *Service) putLog(ctx context.Context, b client.Bucket, key string, content []byte) error {
-	ctx = client.WithCaller(ctx, b.Owner)
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/", bytes.NewReader(content))
-	if err != nil {
-		return err
-	}
-	body, err := payload.Open(r, payload.Options{Algorithm: request.DefaultChecksum, MaxSize: request.MaxObject})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = body.Close() }()
-	encrypter, err := s.encryption.NewEncrypter(ctx, encryption.DefaultEncryption(b))
-	if err != nil {
-		return err
-	}
-	_, err = s.store.PutObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(b.Name), Key: key}, encrypter.Reader(body),
-		client.PutOptions{
-			Meta:       client.Meta{Headers: map[string]string{"Content-Type": "text/plain"}},
-			Encryption: encrypter.Encryption(), ExpectedOwner: b.Owner,
-			Finish: func(int64) (client.Digests, error) { return encrypter.Digests(body) },
-		})
-	return err
 }

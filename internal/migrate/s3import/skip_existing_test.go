@@ -13,8 +13,9 @@ func TestMissingVersions(t *testing.T) {
 	if got := missingVersions(source, nil); !reflect.DeepEqual(got, []version{{id: ozoneID}, {id: "null"}, {id: minioID}, {id: awsID}}) {
 		t.Error(got)
 	}
-	here := []version{{id: awsID}, {id: keptID(ozoneID)}, {id: "null"}}
-	if got := missingVersions(source, here); !reflect.DeepEqual(got, []version{{id: minioID}}) || keptID(ozoneID) == ozoneID {
+	here := []version{{id: awsID}, {id: destinationID(ozoneID)}, {id: "null"}}
+	if got := missingVersions(source, here); !reflect.DeepEqual(got, []version{{id: minioID}}) ||
+		destinationID(ozoneID) == ozoneID {
 		t.Error(got)
 	}
 }

@@ -2,7 +2,7 @@ package s3import
 
 import (
 	"context"
-	"iter"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -10,12 +10,39 @@ import (
 	"github.com/google/uuid"
 )
 
+// missing returns the versions of an object that must be copied. newerHere means that the object here
+// is newer and stays, because an import never replaces objects that clients have written here.
+func (b *bucketImport) missing(ctx context.Context, o object,
+	here []version) (missing []version, newerHere bool, err error) {
+	if b.versioned {
+		return missingVersions(o.versions, here), false, nil
+	}
+	if len(o.versions) == 0 || len(here) == 0 {
+		return o.versions, false, nil
+	}
+	switch compare(o.versions[0], here[len(here)-1]) {
+	case same:
+		return nil, false, nil
+	case newer:
+		return nil, true, nil
+	case tied: // the source is newer if the object here is a copy of it
+		h, err := b.to.send(ctx, request{method: http.MethodHead, bucket: b.name, key: o.key})
+		if err != nil && status(err) != http.StatusNotFound {
+			return nil, false, err
+		}
+		if h.Get("X-Amz-Replication-Status") != "REPLICA" {
+			return nil, true, nil
+		}
+	}
+	return o.versions, false, nil
+}
+
 // missingVersions returns the versions of the source that are not here. Both lists begin with the
 // oldest version. The newest one is first in the result, so that clients never find an older one in
 // its place.
 func missingVersions(source, here []version) (missing []version) {
 	for _, v := range source {
-		if !slices.ContainsFunc(here, func(h version) bool { return h.id == keptID(v.id) }) {
+		if !slices.ContainsFunc(here, func(h version) bool { return h.id == destinationID(v.id) }) {
 			missing = append(missing, v)
 		}
 	}
@@ -25,10 +52,10 @@ func missingVersions(source, here []version) (missing []version) {
 	return missing
 }
 
-// keptID returns the id here of a version of the source. Ids of MinIO, AWS and Ceph stay the same.
+// destinationID returns the id here of a version of the source. Ids of MinIO, AWS and Ceph stay the same.
 // Other ids, including those of another Mini Ozone, cannot be used here. They are replaced by a
 // UUID that depends only on the id.
-func keptID(id string) string {
+func destinationID(id string) string {
 	own := len(id) == 32 && strings.Trim(id, "0123456789abcdef") == ""
 	if id == "null" || (!own && (len(id) == 32 || len(id) == 36)) {
 		return id
@@ -60,44 +87,3 @@ func compare(source, here version) relation {
 
 // second returns t without fractions, which not every store has.
 func second(t time.Time) time.Time { return t.Truncate(time.Second) }
-
-// finder finds the objects of a bucket. If they are requested in the order of their keys, it
-// needs only one listing.
-type finder struct {
-	store   *store
-	bucket  string
-	next    func() (object, error, bool)
-	stop    func()
-	current object // the last one of the listing
-	asked   string // the last key that was requested
-	ended   bool
-}
-
-func newFinder(ctx context.Context, s *store, bucket string) *finder {
-	f := &finder{store: s, bucket: bucket}
-	f.next, f.stop = iter.Pull2(s.objects(ctx, bucket, "", true))
-	return f
-}
-
-// find returns the versions of a key, nil if it does not exist.
-func (f *finder) find(ctx context.Context, key string) ([]version, error) {
-	if key < f.asked { // the listing of the source is not in order
-		return f.store.listed(ctx, f.bucket, key, true)
-	}
-	f.asked = key
-	for f.current.key < key && !f.ended {
-		o, err, ok := f.next()
-		if err != nil {
-			return nil, err
-		}
-		if !ok {
-			f.ended = true
-			break
-		}
-		f.current = o
-	}
-	if f.current.key == key {
-		return f.current.versions, nil
-	}
-	return nil, nil
-}

@@ -4,9 +4,9 @@
 import { ask, choice, count, field, guard, h, icon, iconButton, notify, problem, select, time } from './dom.js';
 import { filter } from './filter.js';
 import { IAM, document } from './iam.js';
-import { createKey, keysCard, showKey } from './keys.js';
-import { checkJSON, policyEditor } from './policy.js';
-import { rightsOfUsers } from './users.js';
+import { createKey, keysCard, showKey } from './access_keys.js';
+import { checkJSON, policyEditor } from './policy_editor.js';
+import { rightsOfUsers } from './user_rights.js';
 import { children, text } from './xml.js';
 
 const kinds = { User: 'Users', Group: 'Groups', Role: 'Roles', Policy: 'Policies' };

@@ -7,13 +7,18 @@ package accesslog
 import (
 	"bytes"
 	"context"
+	"net/http"
 	"sync"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/payload"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
 // Finder returns where the log of a bucket goes, nil if it has none.
@@ -202,4 +207,30 @@ func (l *Log) settle(id batchID, seen batch, n int, err error) {
 		return
 	}
 	b.since, b.next = now, now.Add(l.interval)
+}
+
+// putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default
+// encryption.
+func (s *Service) putLog(ctx context.Context, b client.Bucket, key string, content []byte) error {
+	ctx = client.WithCaller(ctx, b.Owner)
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "/", bytes.NewReader(content))
+	if err != nil {
+		return err
+	}
+	body, err := payload.Open(r, payload.Options{Algorithm: request.DefaultChecksum, MaxSize: request.MaxObject})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	encrypter, err := s.encryption.NewEncrypter(ctx, encryption.DefaultEncryption(b))
+	if err != nil {
+		return err
+	}
+	_, err = s.store.PutObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(b.Name), Key: key}, encrypter.Reader(body),
+		client.PutOptions{
+			Meta:       client.Meta{Headers: map[string]string{"Content-Type": "text/plain"}},
+			Encryption: encrypter.Encryption(), ExpectedOwner: b.Owner,
+			Finish: func(int64) (client.Digests, error) { return encrypter.Digests(body) },
+		})
+	return err
 }

@@ -1,0 +1,146 @@
+package s3import
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// object is a key with its versions, the oldest first.
+type object struct {
+	key      string
+	versions []version
+}
+
+// version is one version of an object, or a delete marker.
+type version struct {
+	id       string // "" in a bucket without versions
+	etag     string
+	size     int64
+	modified time.Time // listings may include fractions of a second, headers do not
+	marker   bool
+}
+
+func versionOf(o *minio.ObjectInfo) version {
+	return version{id: o.VersionID, etag: o.ETag, size: o.Size, modified: o.LastModified, marker: o.IsDeleteMarker}
+}
+
+// objects lists a bucket in the order of its keys. A failure is the last element.
+func (s *store) objects(ctx context.Context, bucket, prefix string, versions bool) iter.Seq2[object, error] {
+	return func(yield func(object, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var o object
+		for info := range s.core.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{
+			Prefix: prefix, Recursive: true, WithVersions: versions, FetchOwner: new(false),
+		}) {
+			if info.Err != nil {
+				yield(object{}, info.Err)
+				return
+			}
+			if len(o.versions) > 0 && info.Key != o.key {
+				oldestFirst(o.versions)
+				if !yield(o, nil) {
+					return
+				}
+				o = object{}
+			}
+			o.key = info.Key
+			o.versions = append(o.versions, versionOf(&info))
+		}
+		if err := ctx.Err(); err != nil { // minio-go ends a canceled listing without an error
+			yield(object{}, err)
+			return
+		}
+		if len(o.versions) > 0 {
+			oldestFirst(o.versions)
+			yield(o, nil)
+		}
+	}
+}
+
+// oldestFirst reverses the versions of a listing. Versions with the same date, which many stores have
+// only in seconds, get dates a nanosecond apart, because this store puts copies in order by date.
+func oldestFirst(versions []version) {
+	slices.Reverse(versions)
+	for i := range versions[1:] {
+		if before := versions[i].modified; !versions[i+1].modified.After(before) {
+			versions[i+1].modified = before.Add(1)
+		}
+	}
+}
+
+// listed returns the versions of one key, the oldest first, as the listing shows them.
+func (s *store) listed(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
+	for o, err := range s.objects(ctx, bucket, key, versions) {
+		if err != nil {
+			return nil, err
+		}
+		if o.key == key {
+			return o.versions, nil
+		}
+		break // a key comes before all others that begin with it
+	}
+	return nil, nil
+}
+
+// find returns the versions of one key, the oldest first. It also finds a key that listings
+// hide, but then only its current version.
+func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
+	if found, err := s.listed(ctx, bucket, key, versions); found != nil || err != nil {
+		return found, err
+	}
+	info, err := s.core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
+	if status(err) == http.StatusNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []version{versionOf(&info)}, nil
+}
+
+// finder finds the objects of a bucket. If they are requested in the order of their keys, it
+// needs only one listing.
+type finder struct {
+	store   *store
+	bucket  string
+	next    func() (object, error, bool)
+	stop    func()
+	current object // the last one of the listing
+	asked   string // the last key that was requested
+	ended   bool
+}
+
+func newFinder(ctx context.Context, s *store, bucket string) *finder {
+	f := &finder{store: s, bucket: bucket}
+	f.next, f.stop = iter.Pull2(s.objects(ctx, bucket, "", true))
+	return f
+}
+
+// find returns the versions of a key, nil if it does not exist.
+func (f *finder) find(ctx context.Context, key string) ([]version, error) {
+	if key < f.asked { // the listing of the source is not in order
+		return f.store.listed(ctx, f.bucket, key, true)
+	}
+	f.asked = key
+	for f.current.key < key && !f.ended {
+		o, err, ok := f.next()
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			f.ended = true
+			break
+		}
+		f.current = o
+	}
+	if f.current.key == key {
+		return f.current.versions, nil
+	}
+	return nil, nil
+}
