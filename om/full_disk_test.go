@@ -52,7 +52,7 @@ func TestFullDiskOfOM(t *testing.T) {
 	if err := get("a"); !errors.Is(err, ozerr.KeyNotFound) {
 		t.Errorf("deleted: %v", err)
 	}
-	if err := s.node.Mark(); err != nil {
+	if err := s.node.Checkpoint(); err != nil {
 		t.Errorf("the log is not cut: %v", err)
 	}
 

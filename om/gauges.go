@@ -55,7 +55,7 @@ func (g gauges) raft() {
 	g.add("raft_commit_index", "Last entry known as committed.", nil,
 		func() float64 { return float64(g.node.Stats().Commit) })
 	g.add("raft_marker_index", "A restart replays the log from here.", nil,
-		func() float64 { return float64(g.node.Stats().Marker) })
+		func() float64 { return float64(g.node.Stats().Checkpoint) })
 	g.add("raft_term", "Raft term.", nil, func() float64 { return float64(g.node.Stats().Term) })
 	g.add("raft_queued", "Requests waiting for the log.", nil, func() float64 { return float64(g.node.Stats().Queued) })
 	g.add("applied_requests", "Requests applied since the start.", nil,

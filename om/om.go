@@ -1,6 +1,6 @@
 // Package om is the metadata server. It manages volumes, buckets, keys, uploads, containers and
 // datanodes. Changes go through the raft log (om/raftnode) to the state machine (om/state).
-// Leases of blocks, orders to datanodes and background tasks are not in the log: the leader
+// Leases of blocks, orders to datanodes and background tasks are not in the metadata: the leader
 // keeps them in memory for one term, see leaderState.
 //
 // An om can run in one process with datanodes and a gateway. They call Submit and Heartbeat directly.

@@ -132,6 +132,10 @@ var restrictedWords = []restricted{
 	{"membership raftnode secrets table truetime", `(?i)replicas?\b`, "", "om or node; containers have replicas"},
 	{"state history", `(?im)^.*(block.*(owner|\bown(s|ed)\b)|(owner|\bown(s|ed)\b).*block).*$`, "",
 		"reference; only users own things"},
+	{"membership raftnode table", `[mM]arker`, `(?i:delete(\s|//)*marker)|marker\.(json|period)|json:"Marker"`,
+		"checkpoint"},
+	{"blocks events fleet repair repair/evaluation", `rows? in the log|the log (names|knows|lists|records|does not)`,
+		"", "the metadata; the log has entries"},
 	{". blocks events fleet history lifecycle state status", `(?i)survey`, "", "another word: surveys are om/repair's"},
 }
 

@@ -18,7 +18,7 @@ import (
 // maxLeases bounds the blocks in one response.
 const maxLeases = 1024
 
-// allocator leases blocks in open containers. The log holds containers and ranges of ids, but no
+// allocator leases blocks in open containers. The metadata holds containers and ranges of ids, but no
 // leases: an unused lease leaves only a gap in the local ids.
 type allocator struct {
 	cfg     *Config

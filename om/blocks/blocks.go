@@ -40,7 +40,7 @@ func New(cfg Config, node *raftnode.Node, view *fleet.View, nodes *fleet.Registr
 	return m
 }
 
-// Load adds a container of an earlier term, as it is in the log.
+// Load adds a container of an earlier term, as it is in the metadata.
 func (m *Manager) Load(c *ompb.ContainerInfo) {
 	switch c.State {
 	case dnpb.ContainerState_OPEN:
@@ -67,7 +67,7 @@ func committedBlocks(req *ompb.Request) []*commonpb.Block {
 	return nil
 }
 
-// CloseContainer moves an open container to CLOSING in the log; CloseContainers does the rest.
+// CloseContainer moves an open container to CLOSING in the metadata; CloseContainers does the rest.
 // When it returns, the container gets no new blocks. Other containers are left as they are.
 func (m *Manager) CloseContainer(ctx context.Context, id uint64) error {
 	c := m.alloc.remove(id)

@@ -46,7 +46,7 @@ func (c *closer) add(info *ompb.ContainerInfo) {
 	c.closing[info.Id] = &closingContainer{info: info, ordered: map[string]bool{}, closed: map[string]bool{}}
 }
 
-// step gives orders, and closes containers in the log whose replicas are all closed.
+// step gives orders, and closes containers in the metadata whose replicas are all closed.
 func (c *closer) step(ctx context.Context) error {
 	var errs []error
 	for _, cc := range c.list() {

@@ -22,7 +22,7 @@ import (
 // maxOrder bounds the blocks in one order, and in one entry of the log.
 const maxOrder = 1000
 
-// collector is the garbage collector of freed blocks. A freed block has a row in the log's table
+// collector is the garbage collector of freed blocks. A freed block has a row in the metadata
 // of deleted blocks. The collector orders every replica to delete the block, and removes the row
 // when all have confirmed. Only the row allows the deletion; that a block looks unused does not.
 // After a crash the row is still there, and the next leader starts again.

@@ -16,7 +16,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// TokenKeys manages the token keys, which sign block tokens. They are in the log, encrypted with om's secret key.
+// TokenKeys manages the token keys, which sign block tokens. They are in the metadata, encrypted with om's secret key.
 // In open mode, which has no tokens, *TokenKeys is nil.
 type TokenKeys struct {
 	cfg       TokenConfig
@@ -27,7 +27,7 @@ type TokenKeys struct {
 	clock     func() truetime.Reading
 }
 
-// NewTokenKeys returns the token keys in the log. maxOffset is the largest normal difference of clocks.
+// NewTokenKeys returns the token keys in the metadata. maxOffset is the largest normal difference of clocks.
 func NewTokenKeys(cfg TokenConfig, maxOffset time.Duration, log zerolog.Logger, node *raftnode.Node,
 	sealer secrets.Sealer, clock func() truetime.Reading) *TokenKeys {
 	return &TokenKeys{cfg: cfg, maxOffset: maxOffset, log: log, node: node, sealer: sealer, clock: clock}
@@ -88,7 +88,7 @@ func (k *TokenKeys) usable(rows []*ompb.SealedTokenKey) (usable []*ompb.SealedTo
 	return usable, keys
 }
 
-// make returns a new token key, which is not in the log yet. last is the id of the previous one.
+// make returns a new token key, which is not in the metadata yet. last is the id of the previous one.
 func (k *TokenKeys) make(last uint64, now time.Time) (*ompb.SealedTokenKey, *dnpb.TokenKey) {
 	secret := make([]byte, blocktoken.KeySize)
 	_, _ = rand.Read(secret) // never fails, see crypto/rand

@@ -20,11 +20,11 @@ import (
 const (
 	batchSize     = 100              // events that are read and removed at a time
 	queuedTests   = 16               // test events that can wait for one target
-	forgetTimeout = 30 * time.Second // for the log to remove delivered events
+	forgetTimeout = 30 * time.Second // for the metadata to remove delivered events
 )
 
 // Dispatcher delivers events to the configured targets while this om leads. An event is a
-// row in the log's event table. The leader sends it and then removes the row, so after a
+// row in om's event table. The leader sends it and then removes the row, so after a
 // crash the next leader sends it again. Every event is delivered at least once, and the
 // events of one target arrive in the order of the changes. Targets do not wait for each
 // other, and writers do not wait for targets.
@@ -102,7 +102,7 @@ func rulesIn(req *ompb.Request) []*notification.Rule {
 	return c.Targets
 }
 
-// forget removes events from the log's table. Events that are no longer there are ignored.
+// forget removes events from om's table. Events that are no longer there are ignored.
 func forget(ctx context.Context, node *raftnode.Node, events []*ompb.EventInfo) error {
 	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()

@@ -10,20 +10,20 @@ import (
 // DefaultRack is Ozone's name for the rack of nodes without a configured one.
 const DefaultRack = "/default-rack"
 
-// Place is where a datanode is. Everything in one rack, or on one machine, can fail at the same time.
-type Place struct{ Rack, Machine string }
+// FailureDomain is where a datanode is. Everything in one rack, or on one machine, can fail at the same time.
+type FailureDomain struct{ Rack, Machine string }
 
-// PlaceOf returns the place of a datanode.
-func PlaceOf(n *commonpb.Node) Place {
+// DomainOf returns the failure domain of a datanode.
+func DomainOf(n *commonpb.Node) FailureDomain {
 	if rack := strings.Trim(n.GetRack(), "/"); rack != "" {
-		return Place{"/" + rack, n.GetHost()}
+		return FailureDomain{"/" + rack, n.GetHost()}
 	}
-	return Place{DefaultRack, n.GetHost()}
+	return FailureDomain{DefaultRack, n.GetHost()}
 }
 
-// Exposure says how much of a container the loss of a single place would destroy, if its replicas are in
-// these places. The best value is 0: no two replicas share a machine, and not all are in one rack.
-func Exposure(replicas []Place) int {
+// Exposure says how much of a container the loss of a single failure domain would destroy, if its replicas are in
+// these failure domains. The best value is 0: no two replicas share a machine, and not all are in one rack.
+func Exposure(replicas []FailureDomain) int {
 	shared, oneRack := 0, len(replicas) > 1
 	for _, p := range replicas {
 		here := -1
@@ -40,8 +40,8 @@ func Exposure(replicas []Place) int {
 	return shared
 }
 
-// Safer reports whether replicas would have a lower exposure if one of them moved to the place p.
-func Safer(replicas []Place, p Place) bool {
+// Safer reports whether replicas would have a lower exposure if one of them moved to the failure domain p.
+func Safer(replicas []FailureDomain, p FailureDomain) bool {
 	now, moved := Exposure(replicas), slices.Clone(replicas)
 	for i, old := range replicas {
 		moved[i] = p
@@ -55,8 +55,8 @@ func Safer(replicas []Place, p Place) bool {
 
 // ShardExposure is like Exposure, for shards of which `parity` may be lost. In this order, it counts shards beyond
 // that number on one machine and in one rack, and pairs of shards that share a machine and a rack. Each shard adds
-// more the fuller its place is, so choosing or moving shards one at a time finds the lowest value.
-func ShardExposure(shards []Place, parity int) int {
+// more the fuller its failure domain is, so choosing or moving shards one at a time finds the lowest value.
+func ShardExposure(shards []FailureDomain, parity int) int {
 	sum := 0
 	for i, p := range shards {
 		sum += added(shards[:i], p, parity)
@@ -65,7 +65,7 @@ func ShardExposure(shards []Place, parity int) int {
 }
 
 // added returns by how much a further shard raises the ShardExposure.
-func added(shards []Place, p Place, parity int) int {
+func added(shards []FailureDomain, p FailureDomain, parity int) int {
 	machine, rack := 0, 0
 	for _, q := range shards {
 		if q == p {
@@ -92,30 +92,30 @@ type Tolerance struct{ Machines, Racks int }
 // Covers reports whether t is at least as high as u.
 func (t Tolerance) Covers(u Tolerance) bool { return t.Machines >= u.Machines && t.Racks >= u.Racks }
 
-// ToleranceOf returns the tolerance of shards in these places, of which `parity` may be lost.
-func ToleranceOf(shards []Place, parity int) Tolerance {
-	machines, racks := domains(shards)
+// ToleranceOf returns the tolerance of shards in these failure domains, of which `parity` may be lost.
+func ToleranceOf(shards []FailureDomain, parity int) Tolerance {
+	machines, racks := countPerDomain(shards)
 	return Tolerance{min(losable(machines, parity), 2), min(losable(racks, parity), 1)}
 }
 
-// ReplicaTolerance returns the tolerance of three replicas in a cluster with datanodes in these places.
-func ReplicaTolerance(cluster []Place) Tolerance {
-	machines, racks := domains(cluster)
+// ReplicaTolerance returns the tolerance of three replicas in a cluster with datanodes in these failure domains.
+func ReplicaTolerance(cluster []FailureDomain) Tolerance {
+	machines, racks := countPerDomain(cluster)
 	return Tolerance{min(len(machines), 3) - 1, min(len(racks), 2) - 1}
 }
 
-// domains returns how many of the places are on each machine and in each rack.
-func domains(places []Place) (machines, racks map[Place]int) {
-	machines, racks = map[Place]int{}, map[Place]int{}
-	for _, p := range places {
+// countPerDomain returns how many of the failure domains are on each machine and in each rack.
+func countPerDomain(domains []FailureDomain) (machines, racks map[FailureDomain]int) {
+	machines, racks = map[FailureDomain]int{}, map[FailureDomain]int{}
+	for _, p := range domains {
 		machines[p]++
-		racks[Place{Rack: p.Rack}]++
+		racks[FailureDomain{Rack: p.Rack}]++
 	}
 	return machines, racks
 }
 
 // losable returns how many of the fullest domains have at most `parity` shards together.
-func losable(shards map[Place]int, parity int) (n int) {
+func losable(shards map[FailureDomain]int, parity int) (n int) {
 	counts := make([]int, 0, len(shards))
 	for _, count := range shards {
 		counts = append(counts, count)

@@ -15,7 +15,7 @@ import (
 // Candidate is a node that may take a replica.
 type Candidate struct {
 	ID        string
-	Place     Place
+	Domain    FailureDomain
 	Remaining uint64 // bytes
 }
 
@@ -43,7 +43,8 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 		case n.last.Remaining < r.Room:
 			full++
 		default:
-			candidates = append(candidates, Candidate{ID: id, Place: PlaceOf(n.last.Node), Remaining: n.last.Remaining})
+			c := Candidate{ID: id, Domain: DomainOf(n.last.Node), Remaining: n.last.Remaining}
+			candidates = append(candidates, c)
 		}
 		healthy++
 	}
@@ -69,20 +70,20 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 // Choose picks up to n distinct candidates for replicas next to existing ones. It takes those that add the
 // least exposure. Of two random ones among these, it takes the one with more free bytes: this evens out the
 // nodes without sending everything to the emptiest one. intn(k) returns a random number in [0, k).
-func Choose(candidates []Candidate, n int, existing []Place, intn func(int) int) []Candidate {
-	return choose(candidates, n, existing, intn, func(replicas []Place, p Place) int {
+func Choose(candidates []Candidate, n int, existing []FailureDomain, intn func(int) int) []Candidate {
+	return choose(candidates, n, existing, intn, func(replicas []FailureDomain, p FailureDomain) int {
 		return Exposure(append(replicas, p))
 	})
 }
 
-// choose is Choose with another measure of the exposure that a further place leads to.
-func choose(candidates []Candidate, n int, existing []Place, intn func(int) int,
-	exposure func([]Place, Place) int) []Candidate {
+// choose is Choose with another measure of the exposure that a further failure domain leads to.
+func choose(candidates []Candidate, n int, existing []FailureDomain, intn func(int) int,
+	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
 	left, replicas := slices.Clone(candidates), slices.Clone(existing)
 	var chosen []Candidate
 	for len(chosen) < n && len(left) > 0 {
 		c := betterOfTwo(safest(left, replicas, exposure), intn)
-		chosen, replicas = append(chosen, c), append(replicas, c.Place)
+		chosen, replicas = append(chosen, c), append(replicas, c.Domain)
 		left = slices.DeleteFunc(left, func(l Candidate) bool { return l.ID == c.ID })
 	}
 	return chosen
@@ -104,11 +105,12 @@ func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 }
 
 // safest returns the candidates that add the least exposure to existing replicas.
-func safest(candidates []Candidate, replicas []Place, exposure func([]Place, Place) int) []Candidate {
+func safest(candidates []Candidate, replicas []FailureDomain,
+	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
 	var best []Candidate
 	least := 0
 	for _, c := range candidates {
-		e := exposure(replicas, c.Place)
+		e := exposure(replicas, c.Domain)
 		if best == nil || e < least {
 			best, least = best[:0], e
 		}

@@ -14,7 +14,8 @@ import (
 func disks(layout string) (list []Candidate) {
 	for rack, machines := range strings.Fields(layout) {
 		for _, m := range machines {
-			list = append(list, Candidate{ID: fmt.Sprint(len(list)), Place: Place{fmt.Sprint(rack), string(m)}})
+			domain := FailureDomain{fmt.Sprint(rack), string(m)}
+			list = append(list, Candidate{ID: fmt.Sprint(len(list)), Domain: domain})
 		}
 	}
 	return list
@@ -41,12 +42,12 @@ func TestSpreadIsTheBest(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		all := disks(rapid.StringMatching(`[ab]{3,4} ?[cd]{2,3} ?[efg]{1,3}`).Draw(rt, "disks"))
 		s := ompb.Scheme{Data: rapid.IntRange(2, 4).Draw(rt, "data"), Parity: rapid.IntRange(1, 2).Draw(rt, "parity")}
-		got := BestPlaces(all, s)
+		got := BestDomains(all, s)
 		for set := range 1 << len(all) {
-			var other []Place
+			var other []FailureDomain
 			for i, c := range all {
 				if set&(1<<i) != 0 {
-					other = append(other, c.Place)
+					other = append(other, c.Domain)
 				}
 			}
 			if len(other) == s.Shards() && ShardExposure(other, s.Parity) < ShardExposure(got, s.Parity) {

@@ -165,7 +165,7 @@ func TestPick(t *testing.T) {
 }
 
 // Replicas are on different machines and in two racks, if that is possible.
-func TestChooseSafePlaces(t *testing.T) {
+func TestChooseSafeDomains(t *testing.T) {
 	tests := []struct {
 		nodes, existing string // each node is rack/machine
 		want            int    // exposure of three replicas
@@ -178,10 +178,10 @@ func TestChooseSafePlaces(t *testing.T) {
 		{nodes: "r1/a r1/b r2/b", existing: "r1/a r1/b"},
 		{nodes: "r1/a r1/b r1/c", existing: "r1/a r2/b"},
 	}
-	places := func(s string) (all []Place) {
+	domains := func(s string) (all []FailureDomain) {
 		for _, p := range strings.Fields(s) {
 			rack, machine, _ := strings.Cut(p, "/")
-			all = append(all, Place{rack, machine})
+			all = append(all, FailureDomain{rack, machine})
 		}
 		return all
 	}
@@ -189,12 +189,12 @@ func TestChooseSafePlaces(t *testing.T) {
 		for seed := range uint64(200) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			var cs []Candidate
-			for i, p := range places(tt.nodes) {
-				cs = append(cs, Candidate{ID: fmt.Sprint(i), Place: p, Remaining: uint64(i)})
+			for i, p := range domains(tt.nodes) {
+				cs = append(cs, Candidate{ID: fmt.Sprint(i), Domain: p, Remaining: uint64(i)})
 			}
-			replicas := places(tt.existing)
+			replicas := domains(tt.existing)
 			for _, c := range Choose(cs, 3-len(replicas), replicas, rnd.IntN) {
-				replicas = append(replicas, c.Place)
+				replicas = append(replicas, c.Domain)
 			}
 			if got := Exposure(replicas); got != tt.want || len(replicas) != 3 {
 				t.Fatalf("nodes %s, seed %d: replicas in %v, exposure %d, want %d", tt.nodes, seed, replicas, got, tt.want)

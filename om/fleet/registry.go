@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Registry holds the registered datanodes as the log records them, for one term of the leader. It bars those
+// Registry holds the registered datanodes as the metadata records them, for one term of the leader. It bars those
 // that are not in service in the View. All methods are safe for concurrent use.
 type Registry struct {
 	view     *View
@@ -26,7 +26,7 @@ func NewRegistry(view *View) *Registry {
 	return &Registry{view: view, nodes: map[string]*ompb.NodeInfo{}}
 }
 
-// ChangeStates calls change, which changes operational states in the log and here. Only one such change
+// ChangeStates calls change, which changes operational states in the metadata and here. Only one such change
 // happens at a time, so each sees the state that the last one has left.
 func (r *Registry) ChangeStates(change func() error) error {
 	r.changing.Lock()

@@ -25,7 +25,7 @@ func ReplicationFactor(name string, def int) (int, error) {
 	return 0, ozerr.New(ozerr.InvalidArgument, "replication %q is not ONE or THREE", name)
 }
 
-// ReplicationName returns the name of a replication factor in the log.
+// ReplicationName returns the name of a replication factor in the metadata.
 func ReplicationName(factor int) string {
 	if factor == 1 {
 		return ompb.ReplicationOne

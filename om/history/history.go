@@ -102,7 +102,7 @@ func (s *Service) tick(ctx context.Context) (more bool, err error) {
 }
 
 // Configure logs this om's default window, and whether its disk is too full for new past versions, unless
-// the log has them already. The cluster keeps history from the first call at a feature level that supports it.
+// the metadata has them already. The cluster keeps history from the first call at a feature level that supports it.
 func (s *Service) Configure(ctx context.Context) error {
 	if s.node.FeatureLevel() < state.HistoryLevel {
 		return nil

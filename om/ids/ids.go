@@ -1,4 +1,4 @@
-// Package ids reserves ranges of ids in the log, for blocks and for orders to datanodes.
+// Package ids reserves ranges of ids in the metadata, for blocks and for orders to datanodes.
 package ids
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Range hands out ids from ranges that the log has reserved, so that no two leaders use the
+// Range hands out ids from ranges that the metadata has reserved, so that no two leaders use the
 // same id. Ids that a leader did not use are never used.
 type Range struct {
 	kind    string

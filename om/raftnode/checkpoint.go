@@ -17,18 +17,18 @@ import (
 )
 
 const (
-	markerTick = time.Second
-	spoolKept  = 10 * time.Minute
+	checkpointTick = time.Second
+	spoolKept      = 10 * time.Minute
 )
 
-// markerLoop limits the replay after a crash. After MarkerEntries entries, MarkerRequests
-// requests, or MarkerPeriod with any activity, it makes the table durable and lets raft
+// checkpointLoop limits the replay after a crash. After CheckpointEntries entries, CheckpointRequests
+// requests, or CheckpointPeriod with any activity, it makes the table durable and lets raft
 // shorten its log.
-func (n *Node) markerLoop() {
+func (n *Node) checkpointLoop() {
 	lastIndex, lastRequests, lastTime := n.fsm.applied.get(), n.fsm.requests.Load(), time.Now()
 	spoolDue := time.Now().Add(spoolKept)
 	noted := ""
-	for range ticks.Every(n.ctx, markerTick) {
+	for range ticks.Every(n.ctx, checkpointTick) {
 		now := time.Now()
 		if id := n.Cluster(); id != noted {
 			noted = id
@@ -46,20 +46,20 @@ func (n *Node) markerLoop() {
 		applied := n.fsm.applied.get()
 		fresh := applied - min(lastIndex, applied)
 		requests := n.fsm.requests.Load()
-		many := fresh >= n.cfg.MarkerEntries ||
-			(n.cfg.MarkerRequests > 0 && requests-lastRequests >= n.cfg.MarkerRequests)
-		if fresh == 0 || (!many && now.Sub(lastTime) < n.cfg.MarkerPeriod) {
+		many := fresh >= n.cfg.CheckpointEntries ||
+			(n.cfg.CheckpointRequests > 0 && requests-lastRequests >= n.cfg.CheckpointRequests)
+		if fresh == 0 || (!many && now.Sub(lastTime) < n.cfg.CheckpointPeriod) {
 			continue
 		}
 		lastIndex, lastRequests, lastTime = applied, requests, now
-		if err := n.Mark(); err != nil {
-			n.log.Warn().Err(err).Msg("could not write a durable marker, will retry")
+		if err := n.Checkpoint(); err != nil {
+			n.log.Warn().Err(err).Msg("could not write a checkpoint, will retry")
 		}
 	}
 }
 
-// Mark makes everything applied durable and shortens the log. raft calls this a snapshot.
-func (n *Node) Mark() error {
+// Checkpoint makes everything applied durable and shortens the log. raft calls this a snapshot.
+func (n *Node) Checkpoint() error {
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
@@ -67,7 +67,7 @@ func (n *Node) Mark() error {
 	return err
 }
 
-// index returns the index of the marker, 0 if there is none. It does not take s.mu, which is held during
+// index returns the index of the checkpoint, 0 if there is none. It does not take s.mu, which is held during
 // the export of a snapshot.
 func (s *snapshots) index() uint64 { return s.logs.covered.Load() }
 
@@ -83,7 +83,7 @@ type barrier struct {
 	index uint64 // applied when the snapshot was taken
 }
 
-// Persist writes the durable marker, while further entries are applied.
+// Persist writes the checkpoint, while further entries are applied.
 func (b *barrier) Persist(s raft.SnapshotSink) error {
 	durable, err := b.f.barrier()
 	if err != nil {
@@ -92,9 +92,9 @@ func (b *barrier) Persist(s raft.SnapshotSink) error {
 	if durable < b.index {
 		return fmt.Errorf("barrier at %d, below the snapshot's index %d", durable, b.index)
 	}
-	failpoint.Hit("om/before-marker")
-	defer failpoint.Hit("om/after-marker")
-	return s.(*sink).mark(b.index)
+	failpoint.Hit("om/before-checkpoint")
+	defer failpoint.Hit("om/after-checkpoint")
+	return s.(*sink).setCheckpoint(b.index)
 }
 
 func (f *fsm) barrier() (uint64, error) {
@@ -110,63 +110,63 @@ func (f *fsm) barrier() (uint64, error) {
 // Release implements raft.FSMSnapshot.
 func (b *barrier) Release() {}
 
-// mark completes a snapshot as a marker.
-func (k *sink) mark(tableIndex uint64) error {
+// setCheckpoint completes a snapshot as a checkpoint.
+func (k *sink) setCheckpoint(tableIndex uint64) error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
 	last, err := k.store.logs.LastIndex()
 	if err != nil {
 		return err
 	}
-	return k.store.setMarker(&marker{Meta: k.meta, TableIndex: tableIndex, LogReaches: last >= k.meta.Index})
+	return k.store.setCheckpoint(&checkpoint{Meta: k.meta, TableIndex: tableIndex, LogReaches: last >= k.meta.Index})
 }
 
-// marker is the content of marker.json.
-type marker struct {
+// checkpoint is the content of marker.json.
+type checkpoint struct {
 	Meta raft.SnapshotMeta
 	// TableIndex is the index up to which the table was durable. Meta.Index may be higher,
 	// because some entries do not concern the table.
 	TableIndex uint64
-	// LogReaches is true if the log had the marker's entry when the marker was written. It is
-	// false for a received snapshot, and for markers of versions without this field.
+	// LogReaches is true if the log had the checkpoint's entry when the checkpoint was written. It is
+	// false for a received snapshot, and for checkpoints of versions without this field.
 	LogReaches bool `json:",omitempty"`
 }
 
-// checkedMarker is the content of marker.json: the marker and its checksum.
-type checkedMarker struct {
-	CRC32C uint32
-	Marker json.RawMessage
+// checkedCheckpoint is the content of marker.json: the checkpoint and its checksum.
+type checkedCheckpoint struct {
+	CRC32C     uint32
+	Checkpoint json.RawMessage `json:"Marker"`
 }
 
-// use makes m the current marker. It must be on disk already.
-func (s *snapshots) use(m *marker) {
-	s.marker = m
+// use makes m the current checkpoint. It must be on disk already.
+func (s *snapshots) use(m *checkpoint) {
+	s.checkpoint = m
 	s.logs.covered.Store(m.Meta.Index)
 }
 
-// setMarker makes m durable, unless there is a newer marker: this node may finish one while a
+// setCheckpoint makes m durable, unless there is a newer checkpoint: this node may finish one while a
 // received snapshot is installed. The caller holds s.mu.
-func (s *snapshots) setMarker(m *marker) error {
-	if s.marker != nil && m.Meta.Index < s.marker.Meta.Index {
+func (s *snapshots) setCheckpoint(m *checkpoint) error {
+	if s.checkpoint != nil && m.Meta.Index < s.checkpoint.Meta.Index {
 		return nil
 	}
 	body, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
-	checked, err := json.Marshal(checkedMarker{CRC32C: crc32c.Sum(body), Marker: body})
+	checked, err := json.Marshal(checkedCheckpoint{CRC32C: crc32c.Sum(body), Checkpoint: body})
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.ReplaceFile(filepath.Join(s.dir, markerFile), checked, atomicfile.Sync); err != nil {
-		return fmt.Errorf("write marker: %w", err)
+	if err := atomicfile.ReplaceFile(filepath.Join(s.dir, checkpointFile), checked, atomicfile.Sync); err != nil {
+		return fmt.Errorf("write checkpoint: %w", err)
 	}
 	s.use(m)
 	return nil
 }
 
-// readMarker returns nil if there is no marker yet.
-func readMarker(path string) (*marker, error) {
+// readCheckpoint returns nil if there is no checkpoint yet.
+func readCheckpoint(path string) (*checkpoint, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -174,13 +174,13 @@ func readMarker(path string) (*marker, error) {
 	if err != nil {
 		return nil, err
 	}
-	var checked checkedMarker
+	var checked checkedCheckpoint
 	if err := json.Unmarshal(b, &checked); err != nil {
-		return nil, fmt.Errorf("raftnode: marker %s is damaged: %w", path, err)
+		return nil, fmt.Errorf("raftnode: checkpoint %s is damaged: %w", path, err)
 	}
-	if crc32c.Sum(checked.Marker) != checked.CRC32C {
-		return nil, fmt.Errorf("raftnode: marker %s is damaged: checksum differs", path)
+	if crc32c.Sum(checked.Checkpoint) != checked.CRC32C {
+		return nil, fmt.Errorf("raftnode: checkpoint %s is damaged: checksum differs", path)
 	}
-	m := new(marker)
-	return m, json.Unmarshal(checked.Marker, m)
+	m := new(checkpoint)
+	return m, json.Unmarshal(checked.Checkpoint, m)
 }

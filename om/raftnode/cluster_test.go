@@ -59,7 +59,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	}
 	for id, n := range c.nodes {
 		c.caughtUp(id, leader)
-		if err := n.Mark(); err != nil {
+		if err := n.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -111,14 +111,14 @@ func TestSnapshotIsInstalled(t *testing.T) {
 			}
 			for id, n := range c.nodes { // so that every later leader has truncated its log
 				c.caughtUp(id, leader)
-				if err := n.Mark(); err != nil {
+				if err := n.Checkpoint(); err != nil {
 					t.Fatal(err)
 				}
 				if first, err := n.logs.FirstIndex(); err != nil || first < 50 {
 					t.Fatalf("the log of %s begins at %d, %v: it was not cut", id, first, err)
 				}
 			}
-			for i := range 10 { // after the marker, because the current table is exported
+			for i := range 10 { // after the checkpoint, because the current table is exported
 				c.propose(commitKey("vol", "bucket", fmt.Sprint("later-", i)))
 			}
 			if wiped {
@@ -141,7 +141,7 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	}
 }
 
-// A record before the marker can be damaged unnoticed until a wiped follower needs it. The
+// A record before the checkpoint can be damaged unnoticed until a wiped follower needs it. The
 // follower gets the table instead, and the leader continues to lead.
 func TestRottenRecordIsNotMissed(t *testing.T) {
 	c := newCluster(t, nil)
@@ -153,7 +153,7 @@ func TestRottenRecordIsNotMissed(t *testing.T) {
 	}
 	for id, n := range c.nodes {
 		c.caughtUp(id, leader)
-		if err := n.Mark(); err != nil {
+		if err := n.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 		spoil(t, filepath.Join(c.dirs[id], "log"), "needle", 0, func(b []byte) { b[0] ^= 1 })

@@ -61,14 +61,14 @@ type Config struct {
 	AdminKey  []byte // secures the TCP transport, see rpc.Credentials; nil: plain TCP
 
 	ElectionTiming
-	TrailingLogs uint64 `conf:"ozone.om.ratis.log.purge.gap"` // kept before the marker, for followers that lag behind
+	TrailingLogs uint64 `conf:"ozone.om.ratis.log.purge.gap"` // kept before the checkpoint, for slow followers
 
-	// A durable marker is written after MarkerEntries applied entries, after MarkerRequests
-	// applied requests (0: no limit), and otherwise after MarkerPeriod with any activity. It limits
+	// A checkpoint is written after CheckpointEntries applied entries, after CheckpointRequests
+	// applied requests (0: no limit), and otherwise after CheckpointPeriod with any activity. It limits
 	// the replay after a crash.
-	MarkerEntries  uint64 `conf:"ozone.om.ratis.snapshot.auto.trigger.threshold"`
-	MarkerRequests uint64
-	MarkerPeriod   time.Duration `conf:"mini.om.marker.period"`
+	CheckpointEntries  uint64 `conf:"ozone.om.ratis.snapshot.auto.trigger.threshold"`
+	CheckpointRequests uint64
+	CheckpointPeriod   time.Duration `conf:"mini.om.marker.period"`
 
 	ScrubPeriod time.Duration // interval between checks of the table's files (1 h); 0: only Open checks them
 
@@ -109,13 +109,13 @@ func DefaultConfig() Config {
 			ElectionTimeout:  800 * time.Millisecond,
 			LeaseTimeout:     500 * time.Millisecond,
 		},
-		MarkerRequests: 50_000,
-		ScrubPeriod:    time.Hour,
-		MaxQueued:      8192,
-		MaxQueuedBytes: 32 << 20,
-		StallSilence:   1500 * time.Millisecond,
-		StallLimit:     10 * time.Second,
-		Log:            zerolog.Nop(),
+		CheckpointRequests: 50_000,
+		ScrubPeriod:        time.Hour,
+		MaxQueued:          8192,
+		MaxQueuedBytes:     32 << 20,
+		StallSilence:       1500 * time.Millisecond,
+		StallLimit:         10 * time.Second,
+		Log:                zerolog.Nop(),
 	})
 }
 
@@ -151,7 +151,7 @@ func (c *Config) raftConfig(notify chan<- bool) *raft.Config {
 	rc.LeaderLeaseTimeout = c.LeaseTimeout
 	rc.MaxAppendEntries = 256
 	rc.TrailingLogs = max(1, c.TrailingLogs) // an empty log does not show whether an exported snapshot is too old
-	// markerLoop writes the markers.
+	// checkpointLoop writes the checkpoints.
 	rc.SnapshotInterval = 24 * time.Hour
 	rc.SnapshotThreshold = 1 << 62
 	rc.NoSnapshotRestoreOnStart = true

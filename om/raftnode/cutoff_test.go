@@ -57,7 +57,7 @@ func TestCutOffNodesComeBack(t *testing.T) {
 		id := c.peers[rng.IntN(len(c.peers))].ID
 		if rng.IntN(2) == 0 {
 			for _, n := range g.up() {
-				if err := n.Mark(); err != nil {
+				if err := n.Checkpoint(); err != nil {
 					t.Errorf("mark: %v", err)
 				}
 			}

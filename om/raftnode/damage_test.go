@@ -59,12 +59,12 @@ type damageSource struct {
 	hash [32]byte
 }
 
-// workedOM returns an om that has markers, tables, several log files and a truncated log.
+// workedOM returns an om that has checkpoints, tables, several log files and a truncated log.
 func workedOM(t *testing.T) (*Node, Config) {
 	t.Helper()
 	cfg := oneConfig(t, t.TempDir())
 	cfg.TrailingLogs = 50
-	cfg.onlyOurMarkers()
+	cfg.onlyOurCheckpoints()
 	cfg.SegmentBytes, cfg.MemTableSize = 64<<10, 1<<20
 	n := openOne(t, cfg)
 	mustPropose(t, n, createVolume("vol"))
@@ -72,7 +72,7 @@ func workedOM(t *testing.T) (*Node, Config) {
 	for i := range 400 {
 		mustPropose(t, n, commitKey("vol", "bucket", fmt.Sprint(i)))
 		if i%150 == 149 {
-			if err := n.Mark(); err != nil {
+			if err := n.Checkpoint(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -80,9 +80,9 @@ func workedOM(t *testing.T) (*Node, Config) {
 	return n, cfg
 }
 
-// onlyOurMarkers disables automatic markers, so that the test can copy the directory.
-func (c *Config) onlyOurMarkers() {
-	c.MarkerEntries, c.MarkerRequests, c.MarkerPeriod = 1<<40, 0, time.Hour
+// onlyOurCheckpoints disables automatic checkpoints, so that the test can copy the directory.
+func (c *Config) onlyOurCheckpoints() {
+	c.CheckpointEntries, c.CheckpointRequests, c.CheckpointPeriod = 1<<40, 0, time.Hour
 }
 
 func killedOM(t *testing.T) *damageSource {

@@ -111,7 +111,7 @@ func (f *fsm) view(read func(*table.Txn) error) error {
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch applies the entries in one transaction, with the index and term of the last one.
-// It skips entries that the table already has, because raft replays from an older marker. The
+// It skips entries that the table already has, because raft replays from an older checkpoint. The
 // result for an entry is []*ompb.Response.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))

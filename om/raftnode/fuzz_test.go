@@ -29,30 +29,31 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// FuzzMarkerFile: a damaged marker.json is an error, never another marker.
-func FuzzMarkerFile(f *testing.F) {
+// FuzzCheckpointFile: a damaged marker.json is an error, never another checkpoint.
+func FuzzCheckpointFile(f *testing.F) {
 	f.Add([]byte(`{"CRC32C":0,"Marker":{}}`))
 	f.Add([]byte(`{"CRC32C":1,"Marker":null}`))
 	f.Add([]byte(`{`))
 	f.Add([]byte{})
 	dir := f.TempDir()
 	s := &snapshots{dir: dir, logs: &logStore{}}
-	if err := s.setMarker(&marker{Meta: raft.SnapshotMeta{Index: 5, Term: 2, ID: "2-5"}, TableIndex: 5, LogReaches: true}); err != nil {
+	meta := raft.SnapshotMeta{Index: 5, Term: 2, ID: "2-5"}
+	if err := s.setCheckpoint(&checkpoint{Meta: meta, TableIndex: 5, LogReaches: true}); err != nil {
 		f.Fatal(err)
 	}
-	good, err := os.ReadFile(filepath.Join(dir, markerFile))
+	good, err := os.ReadFile(filepath.Join(dir, checkpointFile))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(good)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		path := filepath.Join(t.TempDir(), markerFile)
+		path := filepath.Join(t.TempDir(), checkpointFile)
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m, err := readMarker(path)
+		m, err := readCheckpoint(path)
 		if err == nil && m == nil {
-			t.Error("a file without a marker is no file")
+			t.Error("a file without a checkpoint is no file")
 		}
 		if errors.Is(err, os.ErrNotExist) {
 			t.Error(err)

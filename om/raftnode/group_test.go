@@ -51,7 +51,7 @@ func TestLostNodeIsTakenInAgain(t *testing.T) {
 	for i := range 20 {
 		leader = c.propose(createVolume(fmt.Sprint("vol-", i)))
 	}
-	if err := leader.Mark(); err != nil {
+	if err := leader.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.RemoveAll(c.dirs[lost]); err != nil {
@@ -189,8 +189,8 @@ func TestDamagedStateIsSetAside(t *testing.T) {
 	for name, harm := range map[string]func(dir string) error{
 		"log gone":   func(dir string) error { return os.RemoveAll(filepath.Join(dir, "log")) },
 		"table gone": func(dir string) error { return os.RemoveAll(filepath.Join(dir, "table")) },
-		"marker damage": func(dir string) error {
-			return os.WriteFile(filepath.Join(dir, "snapshot", markerFile), []byte("{"), 0o600)
+		"checkpoint damage": func(dir string) error {
+			return os.WriteFile(filepath.Join(dir, "snapshot", checkpointFile), []byte("{"), 0o600)
 		},
 		"votes damaged": func(dir string) error { return scribble(filepath.Join(dir, "log", "*.db")) },
 		"rows damaged":  func(dir string) error { return scribble(filepath.Join(dir, "table", "*.sst")) },
@@ -209,7 +209,7 @@ func TestDamagedStateIsSetAside(t *testing.T) {
 			for i := range 20 {
 				mustPropose(t, n, createVolume(fmt.Sprint("vol-", i)))
 			}
-			if err := n.Mark(); err != nil {
+			if err := n.Checkpoint(); err != nil {
 				t.Fatal(err)
 			}
 			closeNode(t, n)

@@ -9,7 +9,7 @@ import (
 )
 
 // newLogger returns a logger for raft. Its INFO level becomes our debug level, because it
-// reports every marker and every retry. For a single voter (alone) so does WARN, which only
+// reports every checkpoint and every retry. For a single voter (alone) so does WARN, which only
 // reports that the node elects itself.
 func newLogger(log zerolog.Logger, alone bool) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{

@@ -32,7 +32,7 @@ type logStore struct {
 	purged uint64             // if the log was empty when it was opened: the last index that it had, 0 if none
 
 	log     zerolog.Logger
-	covered atomic.Uint64 // index of the marker; the durable table holds everything before it
+	covered atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
 	fatal   func(error)
 	opened  time.Time
 	writing atomic.Int64 // start of the current write in ns since opened, which identifies it; 0: none
@@ -147,7 +147,7 @@ func (s *logStore) verify(stop <-chan struct{}) error {
 }
 
 // GetLog reads and verifies a record. It hides deleted records, which raft-wal still finds in
-// its last segment. A bad record before the marker is deleted, with all records before it:
+// its last segment. A bad record before the checkpoint is deleted, with all records before it:
 // raft then sends a snapshot to a follower that needs it, instead of trying to read it
 // forever.
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {

@@ -38,7 +38,7 @@ func testLog(t *testing.T, dir string, segment int) (s *logStore, store func(n i
 }
 
 // A bad sector can have any content, such as zeros. raft-wal panics on some of it.
-func TestGarbageBeforeTheMarkerIsCutOff(t *testing.T) {
+func TestGarbageBeforeTheCheckpointIsCutOff(t *testing.T) {
 	for _, garbage := range []byte{0, 0x80, 0xff} {
 		t.Run(fmt.Sprintf("%#x", garbage), func(t *testing.T) {
 			dir := t.TempDir()

@@ -29,7 +29,7 @@ func TestRestartWithManyKeys(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
 	d := DefaultConfig()
 	cfg.SegmentBytes, cfg.MemTableSize = d.SegmentBytes, d.MemTableSize
-	cfg.onlyOurMarkers()
+	cfg.onlyOurCheckpoints()
 	n := openOne(t, cfg)
 	began := time.Now()
 	fill(t, n, *manyKeys)
@@ -66,16 +66,16 @@ func bound(limit time.Duration) time.Duration {
 	return limit
 }
 
-// fill commits keys from many goroutines, like gateways. It writes markers as rarely as a node
+// fill commits keys from many goroutines, like gateways. It writes checkpoints as rarely as a node
 // does, so that a crash has to replay as much as possible.
 func fill(t *testing.T, n *Node, keys int) {
 	t.Helper()
 	mustPropose(t, n, createVolume("vol"))
 	mustPropose(t, n, createBucket("vol", "bucket"))
 	at := 0
-	for ; keys-at > int(DefaultConfig().MarkerRequests); at += int(DefaultConfig().MarkerRequests) {
-		commit(t, n, at, at+int(DefaultConfig().MarkerRequests))
-		if err := n.Mark(); err != nil {
+	for ; keys-at > int(DefaultConfig().CheckpointRequests); at += int(DefaultConfig().CheckpointRequests) {
+		commit(t, n, at, at+int(DefaultConfig().CheckpointRequests))
+		if err := n.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -99,12 +99,12 @@ func commit(t *testing.T, n *Node, from, to int) {
 	wg.Wait()
 }
 
-// TestMarkerAfterManyRequests: an entry has up to 256 requests, so requests count for the next
-// marker, too. Otherwise a restart after a crash under load would replay up to 30 s of work.
-func TestMarkerAfterManyRequests(t *testing.T) {
+// TestCheckpointAfterManyRequests: an entry has up to 256 requests, so requests count for the next
+// checkpoint, too. Otherwise a restart after a crash under load would replay up to 30 s of work.
+func TestCheckpointAfterManyRequests(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
-	cfg.onlyOurMarkers()
-	cfg.MarkerRequests = 10
+	cfg.onlyOurCheckpoints()
+	cfg.CheckpointRequests = 10
 	n := openOne(t, cfg)
 	defer closeNode(t, n)
 	for i := range 12 {
@@ -114,7 +114,7 @@ func TestMarkerAfterManyRequests(t *testing.T) {
 	for n.snaps.index() == 0 {
 		select {
 		case <-ctx.Done():
-			t.Fatal("no marker after 12 requests, the limit is 10")
+			t.Fatal("no checkpoint after 12 requests, the limit is 10")
 		case <-time.After(10 * time.Millisecond): // the loop ticks each second
 		}
 	}

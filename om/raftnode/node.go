@@ -105,7 +105,7 @@ func Open(cfg Config) (*Node, error) {
 	n.proposer.start()
 	n.wg.Go(n.leadershipLoop)
 	n.confirming.Go(n.confirmLoop)
-	n.wg.Go(n.markerLoop)
+	n.wg.Go(n.checkpointLoop)
 	n.wg.Go(n.trans.filter)
 	n.wg.Go(n.stallLoop)
 	n.wg.Go(n.electionPromptLoop)
@@ -149,7 +149,7 @@ func (n *Node) begin() (err error) {
 	return nil
 }
 
-// openStores locks the directory, opens log, marker and table, and checks that they are
+// openStores locks the directory, opens log, checkpoint and table, and checks that they are
 // consistent. The caller closes them, also after an error.
 func (n *Node) openStores() (storedState, error) {
 	m, err := n.tryStores()
@@ -351,18 +351,18 @@ func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 
 // Stats are figures for metrics.
 type Stats struct {
-	Term, Commit, Applied, Marker uint64
-	Requests                      uint64 // applied since the start
-	Entries                       uint64 // proposed by this node since the start
-	Queued                        int
-	Stalled                       time.Duration // how long the current log write has taken
+	Term, Commit, Applied, Checkpoint uint64
+	Requests                          uint64 // applied since the start
+	Entries                           uint64 // proposed by this node since the start
+	Queued                            int
+	Stalled                           time.Duration // how long the current log write has taken
 }
 
 // Stats returns the node's figures.
 func (n *Node) Stats() Stats {
 	return Stats{
 		Term: n.raft.CurrentTerm(), Commit: n.raft.CommitIndex(), Applied: n.fsm.applied.get(),
-		Marker: n.snaps.index(), Requests: n.fsm.requests.Load(),
+		Checkpoint: n.snaps.index(), Requests: n.fsm.requests.Load(),
 		Entries: n.proposer.entries.Load(), Queued: len(n.proposer.queue),
 		Stalled: n.logs.stalled(),
 	}

@@ -47,25 +47,25 @@ func TestACrashLosesNothingAcknowledged(t *testing.T) {
 			t.Errorf("round %d: the state after the crash differs", round)
 		}
 		if round == 2 && again.snaps.index() == 0 {
-			t.Error("the marker made in round 1 is gone")
+			t.Error("the checkpoint made in round 1 is gone")
 		}
 		closeNode(t, again)
 		if round == 1 {
-			if err := n.Mark(); err != nil {
+			if err := n.Checkpoint(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 }
 
-func TestRestartReplaysFromTheMarker(t *testing.T) {
+func TestRestartReplaysFromTheCheckpoint(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
 	cfg.TrailingLogs = 5
 	n := openOne(t, cfg)
 	for i := range 30 {
 		mustPropose(t, n, createVolume(fmt.Sprintf("vol-%02d", i)))
 	}
-	if err := n.Mark(); err != nil {
+	if err := n.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
 	first, err := n.logs.FirstIndex()
@@ -84,7 +84,7 @@ func TestRestartReplaysFromTheMarker(t *testing.T) {
 		t.Error("state differs after replay")
 	}
 	if got := n.Stats().Requests; got > 1 {
-		t.Errorf("%d requests were applied again, one was behind the marker", got)
+		t.Errorf("%d requests were applied again, one was behind the checkpoint", got)
 	}
 }
 
@@ -95,11 +95,11 @@ func TestNoOldEntriesAreKept(t *testing.T) {
 	for round := range 2 {
 		n := openOne(t, cfg)
 		mustPropose(t, n, createVolume(fmt.Sprintf("vol-%d", round)))
-		if err := n.Mark(); err != nil {
+		if err := n.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
 		if first, err := n.logs.FirstIndex(); err != nil || first < n.snaps.index() {
-			t.Errorf("the log begins at %d, %v, and the marker is at %d", first, err, n.snaps.index())
+			t.Errorf("the log begins at %d, %v, and the checkpoint is at %d", first, err, n.snaps.index())
 		}
 		closeNode(t, n)
 	}
@@ -114,7 +114,7 @@ func TestLostTableIsRefused(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
 	n := openOne(t, cfg)
 	mustPropose(t, n, createVolume("vol"))
-	if err := n.Mark(); err != nil {
+	if err := n.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
 	closeNode(t, n)
@@ -123,21 +123,21 @@ func TestLostTableIsRefused(t *testing.T) {
 	}
 	if n, err := Open(cfg); err == nil {
 		closeNode(t, n)
-		t.Fatal("opened with an empty table behind a marker")
+		t.Fatal("opened with an empty table behind a checkpoint")
 	} else if !strings.Contains(err.Error(), "state was lost") {
 		t.Errorf("error %q does not say what happened", err)
 	}
 }
 
-func TestDamagedMarkerIsRefused(t *testing.T) {
+func TestDamagedCheckpointIsRefused(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
 	n := openOne(t, cfg)
 	mustPropose(t, n, createVolume("vol"))
-	if err := n.Mark(); err != nil {
+	if err := n.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
 	closeNode(t, n)
-	path := filepath.Join(cfg.Dir, "snapshot", markerFile)
+	path := filepath.Join(cfg.Dir, "snapshot", checkpointFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +148,7 @@ func TestDamagedMarkerIsRefused(t *testing.T) {
 	}
 	if n, err := Open(cfg); err == nil {
 		closeNode(t, n)
-		t.Fatal("opened with a damaged marker")
+		t.Fatal("opened with a damaged checkpoint")
 	}
 }
 

@@ -142,12 +142,12 @@ func offline(dir, id string) Config {
 	return c
 }
 
-// end returns index and term of the last entry of the log or the marker.
+// end returns index and term of the last entry of the log or the checkpoint.
 func (n *Node) end(m storedState) (index, term uint64) {
-	if m.last >= m.marker {
+	if m.last >= m.checkpoint {
 		return m.last, m.lastTerm
 	}
-	return m.marker, n.snaps.marker.Meta.Term
+	return m.checkpoint, n.snaps.checkpoint.Meta.Term
 }
 
 // resume appends two entries to the log: a membership with only this node, and the request
@@ -188,7 +188,7 @@ func replay(dir, id string) (err error) {
 	if err := n.ReadIndex(ctx); err != nil {
 		return err
 	}
-	return n.Mark()
+	return n.Checkpoint()
 }
 
 // Meeting is what the peers that have state answer to a starting node.

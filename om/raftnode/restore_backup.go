@@ -41,7 +41,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := newMarker(building, id, index, term); err != nil {
+	if err := newCheckpoint(building, id, index, term); err != nil {
 		return err
 	}
 	if err := Recover(building, now); err != nil {
@@ -60,8 +60,8 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 	return nil
 }
 
-// newMarker writes the other files for an imported table: marker, term and id.
-func newMarker(dir, id string, index, term uint64) (err error) {
+// newCheckpoint writes the other files for an imported table: checkpoint, term and id.
+func newCheckpoint(dir, id string, index, term uint64) (err error) {
 	if err := atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(id+"\n"), atomicfile.Sync); err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func newMarker(dir, id string, index, term uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	return snaps.setMarker(&marker{TableIndex: index, Meta: raft.SnapshotMeta{
+	return snaps.setCheckpoint(&checkpoint{TableIndex: index, Meta: raft.SnapshotMeta{
 		Version: 1, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
 		Configuration: onlyMember(id), ConfigurationIndex: index,
 	}})

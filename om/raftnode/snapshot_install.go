@@ -67,7 +67,7 @@ func (k *sink) Cancel() error {
 }
 
 // Restore builds a table from a received snapshot, verifies it, replaces the old table and
-// then moves the marker. A crash before the last step leaves the old marker with a newer
+// then moves the checkpoint. A crash before the last step leaves the old checkpoint with a newer
 // table, which is harmless. The applied index changes at the end.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	next := f.dir + ".restore"
@@ -90,7 +90,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err := f.snaps.installed(); err != nil {
 		return err
 	}
-	failpoint.Hit("om/restore-after-marker")
+	failpoint.Hit("om/restore-after-checkpoint")
 	return f.loaded()
 }
 
@@ -151,7 +151,7 @@ func (s *snapshots) wasInstalling() (bool, error) {
 	return err == nil, err
 }
 
-// installed makes the received snapshot the marker and deletes its file.
+// installed makes the received snapshot the checkpoint and deletes its file.
 func (s *snapshots) installed() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +159,7 @@ func (s *snapshots) installed() error {
 	s.incoming = nil
 	meta := in.meta
 	meta.Size = 0
-	if err := s.setMarker(&marker{Meta: meta, TableIndex: meta.Index}); err != nil {
+	if err := s.setCheckpoint(&checkpoint{Meta: meta, TableIndex: meta.Index}); err != nil {
 		return err
 	}
 	return errors.Join(os.Remove(filepath.Join(s.dir, installingFile)), os.Remove(in.path))

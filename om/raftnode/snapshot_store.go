@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshots is raft's snapshot store. Its newest snapshot is only a marker: a small file which
+// snapshots is raft's snapshot store. Its newest snapshot is only a checkpoint: a small file which
 // records that the table on disk holds every entry up to an index. When a lagging follower needs the
 // content, Open exports the current table to a spool file, because raft needs the exact size first.
 // The file is kept for a while, in case the follower tries again.
@@ -19,10 +19,10 @@ type snapshots struct {
 	fsm  *fsm
 	logs *logStore
 
-	mu       sync.Mutex
-	marker   *marker
-	spool    *snapshotFile
-	incoming *snapshotFile
+	mu         sync.Mutex
+	checkpoint *checkpoint
+	spool      *snapshotFile
+	incoming   *snapshotFile
 }
 
 // snapshotFile is a snapshot with content, which is sent or was received.
@@ -32,11 +32,11 @@ type snapshotFile struct {
 }
 
 const (
-	markerFile   = "marker.json"
-	spoolFile    = "spool.snap"
-	incomingFile = "incoming.snap"
+	checkpointFile = "marker.json"
+	spoolFile      = "spool.snap"
+	incomingFile   = "incoming.snap"
 	// installingFile exists while a received snapshot replaces the table. Only then may the
-	// table be ahead of log and marker.
+	// table be ahead of log and checkpoint.
 	installingFile = "installing"
 )
 
@@ -50,7 +50,7 @@ func openSnapshots(dir string, logs *logStore) (*snapshots, error) {
 		}
 	}
 	s := &snapshots{dir: dir, logs: logs}
-	m, err := readMarker(filepath.Join(dir, markerFile))
+	m, err := readCheckpoint(filepath.Join(dir, checkpointFile))
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func openSnapshots(dir string, logs *logStore) (*snapshots, error) {
 	return s, nil
 }
 
-// Create begins a snapshot. It becomes a marker if barrier.Persist calls mark, and a received
+// Create begins a snapshot. It becomes a checkpoint if barrier.Persist calls setCheckpoint, and a received
 // snapshot if bytes are written to it.
 func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration,
 	cIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
@@ -71,14 +71,14 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Co
 	return &sink{store: s, meta: meta}, nil
 }
 
-// List returns the marker, if there is one.
+// List returns the checkpoint, if there is one.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.marker == nil {
+	if s.checkpoint == nil {
 		return nil, nil
 	}
-	meta := s.marker.Meta
+	meta := s.checkpoint.Meta
 	return []*raft.SnapshotMeta{&meta}, nil
 }
 

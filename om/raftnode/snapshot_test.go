@@ -14,15 +14,15 @@ import (
 // the log would get a gap, and raft-wal refuses to append after a gap.
 func TestOlderLogBehindAnInstalledSnapshotIsDropped(t *testing.T) {
 	tests := []struct {
-		marker, applied, last uint64
-		wantLast              uint64
-		wantErr               bool
+		checkpoint, applied, last uint64
+		wantLast                  uint64
+		wantErr                   bool
 	}{
-		{marker: 100, applied: 100, last: 5, wantLast: 0},
-		{marker: 100, applied: 120, last: 5, wantLast: 0},
-		{marker: 5, applied: 5, last: 5, wantLast: 5},
-		{marker: 3, applied: 5, last: 5, wantLast: 5},
-		{marker: 100, applied: 99, last: 5, wantLast: 5, wantErr: true},
+		{checkpoint: 100, applied: 100, last: 5, wantLast: 0},
+		{checkpoint: 100, applied: 120, last: 5, wantLast: 0},
+		{checkpoint: 5, applied: 5, last: 5, wantLast: 5},
+		{checkpoint: 3, applied: 5, last: 5, wantLast: 5},
+		{checkpoint: 100, applied: 99, last: 5, wantLast: 5, wantErr: true},
 	}
 	for _, tt := range tests {
 		dir := t.TempDir()
@@ -39,11 +39,12 @@ func TestOlderLogBehindAnInstalledSnapshotIsDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.setMarker(&marker{Meta: raft.SnapshotMeta{Index: tt.marker, Term: 1}, TableIndex: tt.marker}); err != nil {
+		meta := raft.SnapshotMeta{Index: tt.checkpoint, Term: 1}
+		if err := s.setCheckpoint(&checkpoint{Meta: meta, TableIndex: tt.checkpoint}); err != nil {
 			t.Fatal(err)
 		}
-		if s, err = openSnapshots(s.dir, logs); err != nil || s.index() != tt.marker {
-			t.Fatalf("marker %d, %v", s.index(), err)
+		if s, err = openSnapshots(s.dir, logs); err != nil || s.index() != tt.checkpoint {
+			t.Fatalf("checkpoint %d, %v", s.index(), err)
 		}
 		if err := s.check(tt.applied, 0); (err != nil) != tt.wantErr {
 			t.Errorf("%+v: %v", tt, err)
@@ -52,7 +53,7 @@ func TestOlderLogBehindAnInstalledSnapshotIsDropped(t *testing.T) {
 			t.Errorf("%+v: the log ends at %d, %v", tt, last, err)
 		}
 		if !tt.wantErr && tt.wantLast == 0 {
-			if err := logs.StoreLog(&raft.Log{Index: tt.marker + 1, Term: 1}); err != nil {
+			if err := logs.StoreLog(&raft.Log{Index: tt.checkpoint + 1, Term: 1}); err != nil {
 				t.Errorf("%+v: %v", tt, err)
 			}
 		}
@@ -64,24 +65,24 @@ func TestOlderLogBehindAnInstalledSnapshotIsDropped(t *testing.T) {
 
 // TestLogThatLostItsEnd: raft-wal treats a truncated log like one with a torn last write, and
 // continues with the rest. Then acknowledged entries would be lost, or new entries before the
-// marker would be skipped.
+// checkpoint would be skipped.
 func TestLogThatLostItsEnd(t *testing.T) {
 	for _, tt := range []struct {
-		last, marker, newest uint64
-		purged               bool // nothing is left in the log, because the marker covers it
-		installing           bool
-		refused              bool
+		last, checkpoint, newest uint64
+		purged                   bool // nothing is left in the log, because the checkpoint covers it
+		installing               bool
+		refused                  bool
 	}{
-		{last: 9, marker: 5, newest: 9},
-		{last: 9, marker: 5, newest: 7},
-		{last: 8, marker: 5, newest: 9, refused: true},
-		{last: 4, marker: 5, newest: 5, refused: true},
-		{last: 0, marker: 5, newest: 5, refused: true},
-		{last: 5, marker: 5, newest: 5, purged: true},
-		{last: 5, marker: 5, newest: 6, purged: true, refused: true},
-		{last: 4, marker: 5, newest: 5, purged: true, refused: true},
-		{last: 8, marker: 5, newest: 9, installing: true},
-		{last: 9, marker: 5, newest: 9, installing: true}, // the process ended after writing the marker
+		{last: 9, checkpoint: 5, newest: 9},
+		{last: 9, checkpoint: 5, newest: 7},
+		{last: 8, checkpoint: 5, newest: 9, refused: true},
+		{last: 4, checkpoint: 5, newest: 5, refused: true},
+		{last: 0, checkpoint: 5, newest: 5, refused: true},
+		{last: 5, checkpoint: 5, newest: 5, purged: true},
+		{last: 5, checkpoint: 5, newest: 6, purged: true, refused: true},
+		{last: 4, checkpoint: 5, newest: 5, purged: true, refused: true},
+		{last: 8, checkpoint: 5, newest: 9, installing: true},
+		{last: 9, checkpoint: 5, newest: 9, installing: true}, // the process ended after writing the checkpoint
 	} {
 		dir := t.TempDir()
 		logs, err := openLogStore(filepath.Join(dir, "log"), 1<<20, func(err error) { t.Error(err) })
@@ -105,8 +106,9 @@ func TestLogThatLostItsEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := &marker{Meta: raft.SnapshotMeta{Index: tt.marker, Term: 1}, TableIndex: tt.marker, LogReaches: true}
-		if err := s.setMarker(m); err != nil {
+		meta := raft.SnapshotMeta{Index: tt.checkpoint, Term: 1}
+		m := &checkpoint{Meta: meta, TableIndex: tt.checkpoint, LogReaches: true}
+		if err := s.setCheckpoint(m); err != nil {
 			t.Fatal(err)
 		}
 		if tt.installing {
@@ -114,7 +116,8 @@ func TestLogThatLostItsEnd(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := s.check(tt.marker, tt.newest); errors.Is(err, ErrCorruptLog) != tt.refused || !tt.refused && err != nil {
+		if err := s.check(tt.checkpoint, tt.newest); errors.Is(err, ErrCorruptLog) != tt.refused ||
+			!tt.refused && err != nil {
 			t.Errorf("%+v: %v", tt, err)
 		}
 		if left, err := s.wasInstalling(); err != nil || left != (tt.installing && tt.newest > tt.last) {
@@ -126,19 +129,19 @@ func TestLogThatLostItsEnd(t *testing.T) {
 	}
 }
 
-// A marker never moves back. An own marker may be completed after a newer one was received.
-func TestMarkerNeverGoesBack(t *testing.T) {
+// A checkpoint never moves back. An own checkpoint may be completed after a newer one was received.
+func TestCheckpointNeverGoesBack(t *testing.T) {
 	s, err := openSnapshots(t.TempDir(), &logStore{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range []uint64{5, 9, 7} {
-		if err := s.setMarker(&marker{Meta: raft.SnapshotMeta{Index: i}}); err != nil {
+		if err := s.setCheckpoint(&checkpoint{Meta: raft.SnapshotMeta{Index: i}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if s.index() != 9 {
-		t.Errorf("marker at %d", s.index())
+		t.Errorf("checkpoint at %d", s.index())
 	}
 }
 

@@ -13,7 +13,7 @@ type storedState struct {
 	term        uint64 // current term; a bootstrapped log has 1
 	first, last uint64 // indexes of the log
 	lastTerm    uint64 // of the last log entry; set only by readStateWithLastTerm
-	marker      uint64 // index of the marker
+	checkpoint  uint64 // index of the checkpoint
 	applied     uint64 // index of the table
 }
 
@@ -24,20 +24,20 @@ func (m storedState) empty() bool { return m == storedState{} }
 // fresh reports whether the state contains at most the first log entry and there never was an
 // election.
 func (m storedState) fresh() bool {
-	return m.term <= 1 && m.last <= 1 && m.marker == 0 && m.applied == 0
+	return m.term <= 1 && m.last <= 1 && m.checkpoint == 0 && m.applied == 0
 }
 
 // checkComplete returns ErrDamaged if a part of the state is missing.
 func (m storedState) checkComplete() error {
 	switch {
-	case m.term == 0 && (m.last > 0 || m.marker > 0 || m.applied > 0):
+	case m.term == 0 && (m.last > 0 || m.checkpoint > 0 || m.applied > 0):
 		return fmt.Errorf(
-			"%w: the votes are missing, but the log ends at entry %d, the marker is at %d and the table at %d",
-			ErrDamaged, m.last, m.marker, m.applied)
+			"%w: the votes are missing, but the log ends at entry %d, the checkpoint is at %d and the table at %d",
+			ErrDamaged, m.last, m.checkpoint, m.applied)
 	case m.term < m.lastTerm: // a term is durable before its first entry
 		return fmt.Errorf("%w: the log is of term %d, but the last vote of term %d", ErrDamaged, m.lastTerm, m.term)
-	case m.first > 1 && m.marker == 0:
-		return fmt.Errorf("%w: the log begins at entry %d, but the marker is missing", ErrDamaged, m.first)
+	case m.first > 1 && m.checkpoint == 0:
+		return fmt.Errorf("%w: the log begins at entry %d, but the checkpoint is missing", ErrDamaged, m.first)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func (n *Node) readState() (m storedState, err error) {
 	if m.term, err = n.logs.term(); err != nil {
 		return m, err
 	}
-	m.marker, m.applied = n.snaps.index(), n.fsm.applied.get()
+	m.checkpoint, m.applied = n.snaps.index(), n.fsm.applied.get()
 	return m, nil
 }
 
@@ -69,17 +69,17 @@ func (n *Node) readStateWithLastTerm() (m storedState, err error) {
 	return m, err
 }
 
-// check compares marker, table and log before raft starts. applied is the table's durable
+// check compares checkpoint, table and log before raft starts. applied is the table's durable
 // index, newest the highest index of any of its rows. An entry is durable in the log before it
 // is applied. So a log that ends earlier has lost entries, maybe acknowledged ones, and the
 // node must not vote.
 func (s *snapshots) check(applied, newest uint64) error {
-	var m marker
-	if s.marker != nil {
-		m = *s.marker
+	var m checkpoint
+	if s.checkpoint != nil {
+		m = *s.checkpoint
 	}
 	if applied < m.TableIndex {
-		return fmt.Errorf("raftnode: the table is at entry %d, but the marker says %d: "+
+		return fmt.Errorf("raftnode: the table is at entry %d, but the checkpoint says %d: "+
 			"state was lost; wipe this node and let it rejoin", applied, m.TableIndex)
 	}
 	last, err := s.logs.LastIndex()
@@ -92,8 +92,9 @@ func (s *snapshots) check(applied, newest uint64) error {
 	}
 	end := max(last, s.logs.purged)
 	if (newest > max(end, m.Meta.Index) && !installing) || (end < m.Meta.Index && m.LogReaches) {
-		return fmt.Errorf("%w: the log ends at entry %d, but the table has rows of entry %d and the marker is at %d: "+
-			"the end of the log was lost; wipe this node and let it rejoin", ErrCorruptLog, end, newest, m.Meta.Index)
+		return fmt.Errorf("%w: the log ends at entry %d, but the table has rows of entry %d "+
+			"and the checkpoint is at %d: the end of the log was lost; wipe this node and let it rejoin",
+			ErrCorruptLog, end, newest, m.Meta.Index)
 	}
 	if installing && newest <= max(end, m.Meta.Index) { // the log has caught up
 		if err := os.Remove(filepath.Join(s.dir, installingFile)); err != nil {

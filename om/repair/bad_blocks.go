@@ -8,8 +8,8 @@ import (
 
 // Limits of the bad blocks in memory. Others will be found again.
 const (
-	maxBadPlaces = 10_000
-	maxBadLocals = 1000 // of one replica
+	maxBadDomains = 10_000
+	maxBadLocals  = 1000 // of one replica
 )
 
 // damage holds the replicas in which readers and datanodes have found damaged or missing blocks, until
@@ -30,7 +30,7 @@ type check struct {
 func (d *damage) note(p replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(locals) == 0 || (d.blocks[p] == nil && len(d.blocks) >= maxBadPlaces) {
+	if len(locals) == 0 || (d.blocks[p] == nil && len(d.blocks) >= maxBadDomains) {
 		return
 	}
 	if d.blocks[p] == nil {

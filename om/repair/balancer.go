@@ -253,7 +253,7 @@ func (p *plan) move(c evaluation.Container, from, to string) *step {
 	if c.Info.Encoding == nil {
 		return p.copy(c, evaluation.Action{Kind: evaluation.Copy, Node: to, Replaces: from}, true)
 	}
-	if len(p.rebuilds[c.Info.Id]) > 0 { // the place of one shard depends on those of the others
+	if len(p.rebuilds[c.Info.Id]) > 0 { // the failure domain of one shard depends on those of the others
 		return nil
 	}
 	shard := slices.Index(c.Info.Nodes, from)
@@ -263,12 +263,12 @@ func (p *plan) move(c evaluation.Container, from, to string) *step {
 // receiver returns the emptiest node that can take the container without becoming fuller than the
 // mean and the giving node, and without making the container less safe.
 func (p *plan) receiver(u uses, o offer, from string) string {
-	others, now := o.c.PlacesWithout(from), o.c.Exposure(o.c.PlacesWithout(""))
+	others, now := o.c.DomainsWithout(from), o.c.Exposure(o.c.DomainsWithout(""))
 	best := ""
 	for _, n := range p.targets {
 		after := u.share[n.ID] + float64(o.bytes)/max(u.size[n.ID], 1)
 		giver := u.share[from] - float64(o.bytes)/max(u.size[from], 1)
-		riskier := o.c.Exposure(append(others, n.Place)) > now
+		riskier := o.c.Exposure(append(others, n.Domain)) > now
 		if u.size[n.ID] == 0 || after > max(u.mean, giver) || riskier || n.Remaining < o.bytes+p.cfg.MinFree ||
 			!p.free(o.c, n.ID) || (o.c.Info.Encoding != nil && !p.takesShard(&o.c, n.ID)) {
 			continue

@@ -123,7 +123,7 @@ func (m *Manager) arrivals(ctx context.Context) error {
 	return nil
 }
 
-// setReplicas changes the replica set in the log, and calls replicasChanged.
+// setReplicas changes the replica set in the metadata, and calls replicasChanged.
 func (m *Manager) setReplicas(ctx context.Context, container uint64, add, remove []string) error {
 	_, err := m.propose(ctx, ompb.New(&ompb.SetContainerReplicas{Container: container, Add: add, Remove: remove}))
 	if err != nil && !errors.Is(err, ozerr.InvalidRequest) {

@@ -38,7 +38,7 @@ func (m *Manager) doShards(ctx context.Context, now time.Time, s *step) error {
 	return m.running.order(ctx, now, s, order)
 }
 
-// switchOver changes in the log what a container consists of.
+// switchOver changes in the metadata what a container consists of.
 func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	failpoint.Hit("om/before-switch")
 	set := &ompb.SetContainerShards{Container: s.container, Encoding: s.Encoding, Nodes: s.Nodes, Replaces: s.before}
@@ -48,7 +48,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 		return nil
 	}
 	if err != nil {
-		m.replicasChanged(s.container, s.Nodes, nil) // the log may contain the change anyway
+		m.replicasChanged(s.container, s.Nodes, nil) // the metadata may contain the change anyway
 		return err
 	}
 	failpoint.Hit("om/after-switch")

@@ -28,7 +28,7 @@ type cluster struct {
 	cfg   Config
 	now   time.Time
 	disks []*disk
-	flaky bool // orders are late or fail, and answers of the log get lost
+	flaky bool // orders are late or fail, and answers of raft get lost
 
 	log     map[uint64]*ompb.ContainerInfo
 	listed  map[uint64]blockSet // by container
@@ -87,7 +87,7 @@ func (c *cluster) disk(id string) *disk {
 // member returns the datanode of a shard or a replica.
 func (c *cluster) member(container uint64, i int) *disk { return c.disk(c.log[container].Nodes[i]) }
 
-// elect starts a new leader that knows only the log. Datanodes still carry out the orders of the last one.
+// elect starts a new leader that knows only the metadata. Datanodes still carry out the orders of the last one.
 func (c *cluster) elect() {
 	now := func() time.Time { return c.now }
 	c.view = fleet.NewView(fleet.DefaultConfig(), now)
@@ -262,7 +262,7 @@ func (c *cluster) until(what string, f func() bool) {
 }
 
 // settle waits until all containers with blocks have the scheme, and running datanodes in service have exactly
-// what the log says.
+// what the metadata says.
 func (c *cluster) settle(scheme string) {
 	c.Helper()
 	c.until("only "+scheme, func() bool {

@@ -117,7 +117,7 @@ func (m *Manager) forget(ctx context.Context, id string) error {
 	return nil
 }
 
-// NodeForgotten removes a node from memory after the log has removed it.
+// NodeForgotten removes a node from memory after the metadata has removed it.
 func (m *Manager) NodeForgotten(id string) {
 	m.nodes.Remove(id)
 	m.view.Forget(id)

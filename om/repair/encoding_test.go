@@ -279,7 +279,7 @@ func TestDeletedBlocksFreeTheirSpace(t *testing.T) {
 	}
 }
 
-// TestRestoredMetadata: the log names replicas or shards that a later conversion has deleted.
+// TestRestoredMetadata: the metadata names replicas or shards that a later conversion has deleted.
 func TestRestoredMetadata(t *testing.T) {
 	for _, test := range []struct {
 		before, after   string
@@ -412,12 +412,12 @@ func TestTheBalancerMovesShards(t *testing.T) {
 	c.until("the balancer stops", func() bool { return !c.report().Balancer.Running })
 	c.settle(rs22)
 	for id, info := range c.log {
-		var places []fleet.Place
+		var domains []fleet.FailureDomain
 		for _, n := range c.reg.Find(info.Nodes) {
-			places = append(places, fleet.PlaceOf(n))
+			domains = append(domains, fleet.DomainOf(n))
 		}
-		if fleet.ToleranceOf(places, 2).Machines != 2 {
-			t.Errorf("container %d is on %v", id, places)
+		if fleet.ToleranceOf(domains, 2).Machines != 2 {
+			t.Errorf("container %d is on %v", id, domains)
 		}
 	}
 	if n := len(empty.shards); n != 4 || c.report().Balancer.MovedContainers != 4 { // from the other disk of its machine

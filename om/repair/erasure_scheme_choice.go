@@ -43,7 +43,7 @@ func (s *survey) surveySchemes() {
 		n := s.datanode(registered.Node.Id)
 		replaced := n.Health == fleet.Dead && !last.made.IsZero() && !last.needed[n.ID]
 		if n.State != ompb.Decommissioning && n.State != ompb.Decommissioned && !replaced {
-			s.cluster = append(s.cluster, fleet.Candidate{ID: n.ID, Place: n.Place})
+			s.cluster = append(s.cluster, fleet.Candidate{ID: n.ID, Domain: n.Domain})
 		}
 		s.upgrading = s.upgrading || (n.Health != fleet.Dead && n.Level < fleet.ShardsLevel)
 	}
@@ -51,7 +51,7 @@ func (s *survey) surveySchemes() {
 		return s.datanodes[n.ID].Level < fleet.ShardsLevel
 	})
 	s.fallback, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // om does not start with a wrong one
-	s.replicated, s.auto = fleet.ReplicaTolerance(fleet.Places(s.cluster)), fleet.AutoScheme(s.cluster)
+	s.replicated, s.auto = fleet.ReplicaTolerance(fleet.Domains(s.cluster)), fleet.AutoScheme(s.cluster)
 	s.choices, s.resolved, s.layouts = s.wishes.choices(), map[choice]wish{}, map[ompb.Scheme]layout{}
 	for _, c := range s.choices {
 		s.common = s.resolve(c)
@@ -76,22 +76,22 @@ func (s *survey) layout(scheme ompb.Scheme) layout {
 	if known {
 		return l
 	}
-	l.exposure = fleet.ShardExposure(fleet.BestPlaces(s.shardTargets, scheme), scheme.Parity)
-	l.tolerance = fleet.ToleranceOf(fleet.BestPlaces(s.cluster, scheme), scheme.Parity)
+	l.exposure = fleet.ShardExposure(fleet.BestDomains(s.shardTargets, scheme), scheme.Parity)
+	l.tolerance = fleet.ToleranceOf(fleet.BestDomains(s.cluster, scheme), scheme.Parity)
 	if scheme.Shards() == 0 {
 		l.room = s.roomOn(s.targets, func(nodes []fleet.Candidate) bool { return len(nodes) >= 3 })
 	} else {
 		l.room = s.roomOn(s.shardTargets, func(nodes []fleet.Candidate) bool {
-			return l.allows(fleet.BestPlaces(nodes, scheme), scheme)
+			return l.allows(fleet.BestDomains(nodes, scheme), scheme)
 		})
 	}
 	s.layouts[scheme] = l
 	return l
 }
 
-// allows reports whether new shards may be in these places.
-func (l layout) allows(places []fleet.Place, scheme ompb.Scheme) bool {
-	return len(places) == scheme.Shards() && fleet.ToleranceOf(places, scheme.Parity).Covers(l.tolerance)
+// allows reports whether new shards may be in these failure domains.
+func (l layout) allows(domains []fleet.FailureDomain, scheme ompb.Scheme) bool {
+	return len(domains) == scheme.Shards() && fleet.ToleranceOf(domains, scheme.Parity).Covers(l.tolerance)
 }
 
 // roomOn returns the largest number of bytes that enough of the nodes can take.
@@ -136,7 +136,7 @@ func (s *survey) fitsAgain(c *evaluation.Container, scheme ompb.Scheme) bool {
 	nodes := slices.DeleteFunc(s.encodeTargets(c, scheme), func(n fleet.Candidate) bool {
 		return n.Remaining < c.ShardBytes(scheme)+s.cfg.MinFree
 	})
-	return s.layout(scheme).allows(fleet.BestPlaces(nodes, scheme), scheme)
+	return s.layout(scheme).allows(fleet.BestDomains(nodes, scheme), scheme)
 }
 
 // encodeTargets returns the nodes that can take new shards of a container. If these replace larger ones, the members

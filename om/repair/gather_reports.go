@@ -17,9 +17,9 @@ type survey struct {
 	datanodes map[string]evaluation.Node
 	used      map[string]fleet.Status
 	ready     bool // each node has reported, or is dead
-	// targets can take a replica; places are their places.
+	// targets can take a replica; domains are their failure domains.
 	targets []fleet.Candidate
-	places  []fleet.Place
+	domains []fleet.FailureDomain
 	*load
 	schemes
 }
@@ -38,7 +38,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 		st := m.view.Status(n.Node.Id)
 		node := evaluation.Node{
 			ID:     n.Node.Id,
-			Place:  fleet.PlaceOf(n.Node),
+			Domain: fleet.DomainOf(n.Node),
 			Health: st.Health,
 			State:  n.State(),
 			Free:   st.Remaining,
@@ -51,9 +51,9 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 		s.datanodes[node.ID], s.used[node.ID] = node, st
 		s.ready = s.ready && (node.Known || node.Health == fleet.Dead)
 		if node.Health == fleet.Healthy && node.Known && node.State == ompb.InService {
-			s.targets = append(s.targets, fleet.Candidate{ID: node.ID, Place: node.Place, Remaining: st.Remaining})
-			if !slices.Contains(s.places, node.Place) {
-				s.places = append(s.places, node.Place)
+			s.targets = append(s.targets, fleet.Candidate{ID: node.ID, Domain: node.Domain, Remaining: st.Remaining})
+			if !slices.Contains(s.domains, node.Domain) {
+				s.domains = append(s.domains, node.Domain)
 			}
 		}
 	}
@@ -61,18 +61,18 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 	return s
 }
 
-// describe collects what is known of a container. listed reports whether the log contains blocks of it.
+// describe collects what is known of a container. listed reports whether the metadata contains blocks of it.
 func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluation.Container {
 	factor, err := fleet.ReplicationFactor(info.Replication, s.cfg.Replication)
 	if err != nil {
-		factor = s.cfg.Replication // cannot happen: the log checks names
+		factor = s.cfg.Replication // cannot happen: the metadata checks names
 	}
 	since, isSuspect := s.last.Load().suspect[info.Id]
 	check := s.damage.check(info.Id)
 	c := evaluation.Container{
 		Info:               info,
 		Factor:             factor,
-		Places:             s.places,
+		Domains:            s.domains,
 		MaintenanceMinimum: s.cfg.MaintenanceMinimum,
 		Incomplete:         check != nil && check.urgent,
 		Settled:            isSuspect && s.at.Sub(since) >= s.cfg.Settle,
@@ -179,7 +179,7 @@ func (s *survey) replica(container uint64, node string, member bool) evaluation.
 	}
 }
 
-// find describes one container. known is false if the log does not contain it.
+// find describes one container. known is false if the metadata does not contain it.
 func (s *survey) find(id uint64) (c evaluation.Container, known bool, err error) {
 	err = s.loadContainer(id, func(info *ompb.ContainerInfo, listed func() bool) {
 		c, known = s.describe(info, listed), true

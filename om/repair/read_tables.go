@@ -7,7 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// catalog holds what conversions need to know from the log, besides the containers.
+// catalog holds what conversions need to know from the metadata, besides the containers.
 type catalog interface {
 	featureLevel() uint32
 	// buckets returns the choices of all buckets, by id.
@@ -71,7 +71,7 @@ func (m *Manager) loadOne(id uint64, f func(*ompb.ContainerInfo, func() bool)) e
 	})
 }
 
-// hasBlocks reports whether the log contains blocks of a container that are not freed. Freed blocks need
+// hasBlocks reports whether the metadata contains blocks of a container that are not freed. Freed blocks need
 // no replicas: one that only a dead node holds must not keep that node in the replica set.
 func hasBlocks(tx *table.Txn, container uint64) bool {
 	for b := range state.BlocksOf(tx, container, 0) {

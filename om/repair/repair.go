@@ -19,12 +19,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// containers calls f for each container of the log, ordered by id. listed reports whether the log
+// containers calls f for each container of the metadata, ordered by id. listed reports whether the metadata
 // contains blocks of it. f must not propose.
 type containers func(f func(info *ompb.ContainerInfo, listed func() bool)) error
 
 // Manager is the replication manager of one term of the leader. Every Config.Interval, and sooner after
-// an event, it makes a round: it assesses all containers, makes a plan, and carries it out. Only the log
+// an event, it makes a round: it assesses all containers, makes a plan, and carries it out. Only the metadata
 // decides which nodes are members of a replica set. Everything else is in memory, and a new leader
 // starts without it.
 type Manager struct {

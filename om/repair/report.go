@@ -21,7 +21,7 @@ type tally struct {
 	*ompb.ReplicationReport
 	known     map[uint64]bool
 	unhealthy int    // damaged replicas and shards on living datanodes
-	unknown   int    // reported containers that the log does not have
+	unknown   int    // reported containers that the metadata does not have
 	lacking   uint64 // encoded containers whose shards lack blocks
 }
 
@@ -79,7 +79,7 @@ func (t *tally) add(c evaluation.Container, v evaluation.Verdict, view *fleet.Vi
 	}
 }
 
-// count counts the reported containers that the log does not have.
+// count counts the reported containers that the metadata does not have.
 func (t *tally) count(held []uint64) {
 	for _, id := range held {
 		if !t.known[id] {
@@ -170,7 +170,7 @@ func (m *Manager) Running() (tasks int, bytes uint64) { return m.running.size() 
 // UnhealthyReplicas returns the number of damaged replicas on living datanodes.
 func (m *Manager) UnhealthyReplicas() int { return m.last.Load().unhealthy }
 
-// UnknownContainers returns the number of reported containers that the log does not have.
+// UnknownContainers returns the number of reported containers that the metadata does not have.
 func (m *Manager) UnknownContainers() int { return m.last.Load().unknown }
 
 // AddHealth adds the health of containers to a response, and their replicas and shards if wanted.

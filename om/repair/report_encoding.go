@@ -94,10 +94,10 @@ func (s *survey) lacksSpare(c *evaluation.Container, v evaluation.Verdict) bool 
 
 // exposed reports whether the loss of one machine or rack would destroy an encoded container, but not replicas.
 func (s *survey) exposed(c *evaluation.Container) bool {
-	places := make([]fleet.Place, len(c.Shards))
+	domains := make([]fleet.FailureDomain, len(c.Shards))
 	for i, sh := range c.Shards {
-		places[i] = sh.Node.Place
+		domains[i] = sh.Node.Domain
 	}
 	one := fleet.Tolerance{Machines: min(s.replicated.Machines, 1), Racks: s.replicated.Racks}
-	return !fleet.ToleranceOf(places, c.Scheme().Parity).Covers(one)
+	return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(one)
 }

@@ -34,7 +34,7 @@ type simulation struct {
 	now    time.Time
 	nodes  []*simNode
 	log    map[uint64]*ompb.ContainerInfo
-	blocks map[uint64]map[uint64]bool // what the log lists, by container
+	blocks map[uint64]map[uint64]bool // what the metadata lists, by container
 	ids    uint64
 	reg    *fleet.Registry
 	view   *fleet.View
@@ -135,7 +135,7 @@ func (s *simulation) node(id string) *simNode {
 	return s.nodes[slices.IndexFunc(s.nodes, func(n *simNode) bool { return n.id == id })]
 }
 
-// whole reports whether a node's replica has all blocks that the log lists.
+// whole reports whether a node's replica has all blocks that the metadata lists.
 func (s *simulation) whole(n *simNode, id uint64) bool {
 	r := n.replicas[id]
 	if r == nil || r.state == dnpb.ContainerState_UNHEALTHY {

@@ -14,7 +14,7 @@ import (
 // checkShare is the share of the limit of running orders that checks can use.
 const checkShare = 0.25
 
-// step is one thing to do: an order to a datanode, or a change of the log. Manager.carryOut does it.
+// step is one thing to do: an order to a datanode, or a change of the metadata. Manager.carryOut does it.
 type step struct {
 	evaluation.Action // Node is chosen; Adopt: it replaces the node Replaces
 	container         uint64
@@ -236,13 +236,13 @@ func (p *plan) room(target, source string, share float64) bool {
 }
 
 // target chooses a node for a new replica, "" if there is none. It has no replica, no recent failure
-// and enough space, and is in the safest place next to the other replicas.
+// and enough space, and is in the safest failure domain next to the other replicas.
 func (p *plan) target(c evaluation.Container, a evaluation.Action, bytes uint64) string {
-	others := c.PlacesWithout(a.Replaces)
+	others := c.DomainsWithout(a.Replaces)
 	var candidates []fleet.Candidate
 	for _, n := range p.targets {
 		if n.Remaining >= bytes+p.cfg.MinFree && p.free(c, n.ID) && p.room(n.ID, "", 1) &&
-			(!a.Safer || fleet.Safer(others, n.Place)) {
+			(!a.Safer || fleet.Safer(others, n.Domain)) {
 			candidates = append(candidates, n)
 		}
 	}

@@ -47,7 +47,7 @@ func (p *plan) roomy(nodes []fleet.Candidate, bytes uint64) (list []fleet.Candid
 	return list
 }
 
-// encode plans a new generation of shards, if their places are as safe as the cluster allows.
+// encode plans a new generation of shards, if their failure domains are as safe as the cluster allows.
 func (p *plan) encode(c *evaluation.Container, a evaluation.Action) {
 	if a.Node = p.encoder(c); a.Node == "" {
 		return
@@ -55,7 +55,7 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action) {
 	scheme := ompb.SchemeOf(a.Encoding)
 	bytes := c.ShardBytes(scheme)
 	chosen := fleet.Spread(p.roomy(p.encodeTargets(c, scheme), bytes), scheme.Shards(), nil, scheme.Parity, p.intn)
-	if !p.layout(scheme).allows(fleet.Places(chosen), scheme) {
+	if !p.layout(scheme).allows(fleet.Domains(chosen), scheme) {
 		return
 	}
 	for i := range chosen { // only data shards are read, so no node should always get parity
@@ -99,13 +99,13 @@ func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action) {
 	bytes := c.ShardBytes(ompb.Scheme{})
 	candidates := slices.DeleteFunc(p.roomy(p.targets, bytes),
 		func(n fleet.Candidate) bool { return !p.free(*c, n.ID) })
-	var places []fleet.Place
+	var domains []fleet.FailureDomain
 	for _, r := range c.Replicas {
 		if r.Node.Health != fleet.Dead && r.Node.State == ompb.InService {
-			places = append(places, r.Node.Place)
+			domains = append(domains, r.Node.Domain)
 		}
 	}
-	chosen := fleet.Choose(candidates, len(copies), places, p.intn)
+	chosen := fleet.Choose(candidates, len(copies), domains, p.intn)
 	for i := range copies {
 		if copies[i].Node == "" && len(chosen) > 0 {
 			copies[i].Node, chosen = chosen[0].ID, chosen[1:]
@@ -170,14 +170,15 @@ func (p *plan) spares(c *evaluation.Container) []fleet.Candidate {
 
 // shardTarget chooses the safest node for a shard, "" if there is none.
 func (p *plan) shardTarget(c *evaluation.Container, a evaluation.Action) string {
-	others := c.PlacesWithout(a.Replaces)
+	others := c.DomainsWithout(a.Replaces)
 	for _, s := range p.rebuilds[c.Info.Id] {
 		if s.Replaces != "" {
-			others = append(others, p.datanodes[s.Node].Place)
+			others = append(others, p.datanodes[s.Node].Domain)
 		}
 	}
 	chosen := fleet.Spread(p.spares(c), 1, others, c.Scheme().Parity, p.intn)
-	if len(chosen) == 0 || (a.Safer && c.Exposure(append(others, chosen[0].Place)) >= c.Exposure(c.PlacesWithout(""))) {
+	if len(chosen) == 0 ||
+		(a.Safer && c.Exposure(append(others, chosen[0].Domain)) >= c.Exposure(c.DomainsWithout(""))) {
 		return ""
 	}
 	return chosen[0].ID
@@ -187,9 +188,9 @@ func (p *plan) shardTarget(c *evaluation.Container, a evaluation.Action) string 
 func (p *plan) crowded(c *evaluation.Container) int {
 	spares, exposures := p.spares(c), make([]int, len(c.Shards))
 	for i, id := range c.Info.Nodes {
-		others := c.PlacesWithout(id)
+		others := c.DomainsWithout(id)
 		to := fleet.Spread(spares, 1, others, c.Scheme().Parity, p.intn)
-		exposures[i] = c.Exposure(append(others, fleet.Places(to)...))
+		exposures[i] = c.Exposure(append(others, fleet.Domains(to)...))
 	}
 	return slices.Index(exposures, slices.Min(exposures))
 }

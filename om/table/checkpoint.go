@@ -15,38 +15,38 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// The marker file consists of magic (8 bytes), index u64, term u64, and CRC32C u32 of all the above.
+// The checkpoint file consists of magic (8 bytes), index u64, term u64, and CRC32C u32 of all the above.
 const (
-	markerName  = "MARKER"
-	markerMagic = "OZMARK\x00\x01"
-	markerSize  = 8 + 8 + 8 + 4
+	checkpointName  = "MARKER"
+	checkpointMagic = "OZMARK\x00\x01"
+	checkpointSize  = 8 + 8 + 8 + 4
 )
 
-func readMarker(dir string) (position, error) {
-	b, err := os.ReadFile(filepath.Join(dir, markerName))
+func readCheckpoint(dir string) (position, error) {
+	b, err := os.ReadFile(filepath.Join(dir, checkpointName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return position{}, nil
 	}
 	if err != nil {
 		return position{}, err
 	}
-	if len(b) != markerSize || string(b[:8]) != markerMagic ||
+	if len(b) != checkpointSize || string(b[:8]) != checkpointMagic ||
 		crc32c.Sum(b[:24]) != binary.BigEndian.Uint32(b[24:]) {
-		return position{}, fmt.Errorf("%w: bad marker in %s", ErrCorrupt, dir)
+		return position{}, fmt.Errorf("%w: bad checkpoint in %s", ErrCorrupt, dir)
 	}
 	return position{binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}, nil
 }
 
-// writeMarker replaces the marker atomically and durably.
-func writeMarker(dir string, p position, sync func(string) error) error {
-	b := []byte(markerMagic)
+// writeCheckpoint replaces the checkpoint atomically and durably.
+func writeCheckpoint(dir string, p position, sync func(string) error) error {
+	b := []byte(checkpointMagic)
 	b = binary.BigEndian.AppendUint64(b, p.index)
 	b = binary.BigEndian.AppendUint64(b, p.term)
 	b = binary.BigEndian.AppendUint32(b, crc32c.Sum(b))
-	return atomicfile.ReplaceFile(filepath.Join(dir, markerName), b, sync)
+	return atomicfile.ReplaceFile(filepath.Join(dir, checkpointName), b, sync)
 }
 
-// Barrier makes everything durable that was applied before the call. Then it moves the marker to
+// Barrier makes everything durable that was applied before the call. Then it moves the checkpoint to
 // this position and returns it. Commits and views can run at the same time. After an error, the
 // content of the disk is unknown, because a second fsync may succeed without writing anything. So
 // every later Barrier fails, and om must stop.
@@ -66,7 +66,7 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 		return p.index, p.term, nil
 	}
 	if err = db.syncFiles(); err == nil {
-		err = writeMarker(db.dir, p, db.sync)
+		err = writeCheckpoint(db.dir, p, db.sync)
 	}
 	if err != nil {
 		db.failed = fmt.Errorf("metadata barrier at index %d: %w", p.index, err)

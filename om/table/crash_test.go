@@ -58,7 +58,7 @@ func TestPowerLossWithTwoLogs(t *testing.T) {
 	synced := file(t, first, "00001.mem")
 	apply(t, db, 10, 2)
 	whole := file(t, first, "00001.mem")
-	manifest, marker := file(t, first, "MANIFEST"), file(t, first, markerName)
+	manifest, checkpoint := file(t, first, "MANIFEST"), file(t, first, checkpointName)
 	closed(t, db)
 
 	// Second log: entries 11 to 20, as a rotation in the same process would leave it.
@@ -80,7 +80,7 @@ func TestPowerLossWithTwoLogs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			for name, b := range map[string][]byte{
-				"MANIFEST": manifest, markerName: marker, "00001.mem": mems[0], "00002.mem": mems[1],
+				"MANIFEST": manifest, checkpointName: checkpoint, "00001.mem": mems[0], "00002.mem": mems[1],
 			} {
 				if b == nil {
 					continue
@@ -92,7 +92,7 @@ func TestPowerLossWithTwoLogs(t *testing.T) {
 			db := open(t, dir)
 			defer closed(t, db)
 			if index, _ := db.Applied(); index != 5 {
-				t.Fatalf("applied %d after power loss, the marker says 5", index)
+				t.Fatalf("applied %d after power loss, the checkpoint says 5", index)
 			}
 			compare(t, db, 5)
 			for to := uint64(7); to <= 20; to++ { // rows of the first run must not be visible
@@ -125,9 +125,9 @@ func compare(t *testing.T, db *DB, to uint64) {
 	}
 }
 
-// TestBarrierFailsForGood makes each fsync of a barrier fail in turn. The marker does not move, and
+// TestBarrierFailsForGood makes each fsync of a barrier fail in turn. The checkpoint does not move, and
 // every later barrier fails, because a second fsync may succeed without writing anything. After
-// reopening, the old marker is there, unless only the last sync failed, that of the new marker's
+// reopening, the old checkpoint is there, unless only the last sync failed, that of the new checkpoint's
 // name.
 func TestBarrierFailsForGood(t *testing.T) {
 	for fail := 0; ; fail++ {
@@ -149,7 +149,7 @@ func TestBarrierFailsForGood(t *testing.T) {
 		_, _, err := db.Barrier()
 		if err == nil {
 			t.Logf("synced %v", synced)
-			for _, need := range []string{"00001.mem", "MANIFEST", markerName + ".tmp", filepath.Base(dir)} {
+			for _, need := range []string{"00001.mem", "MANIFEST", checkpointName + ".tmp", filepath.Base(dir)} {
 				if !slices.Contains(synced, need) {
 					t.Errorf("%s was not synced", need)
 				}
@@ -187,7 +187,7 @@ func TestCrashWhileALogIsMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	crashed := t.TempDir()
-	for _, name := range []string{"00001.mem", "MANIFEST", markerName} {
+	for _, name := range []string{"00001.mem", "MANIFEST", checkpointName} {
 		if err := os.WriteFile(filepath.Join(crashed, name), file(t, dir, name), 0o600); err != nil {
 			t.Fatal(err)
 		}

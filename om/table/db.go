@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// ErrCorrupt means that the files are damaged, or lack data that the marker covers. The om
+// ErrCorrupt means that the files are damaged, or lack data that the checkpoint covers. The om
 // must not vote with them. It must start with an empty directory and rejoin its group.
 var ErrCorrupt = errors.New("om metadata is corrupt")
 
@@ -43,14 +43,14 @@ type DB struct {
 }
 
 // Open opens or creates the database in dir. It completes or undoes an interrupted Replace,
-// verifies the tables, and removes empty logs. The state is that of the durable marker. Applied
+// verifies the tables, and removes empty logs. The state is that of the checkpoint. Applied
 // returns its position, 0 if there never was a Barrier, and the raft log must be replayed from
 // there.
 func Open(dir string, o Options) (*DB, error) {
 	if err := recoverReplace(dir); err != nil {
 		return nil, err
 	}
-	mark, err := readMarker(dir)
+	checkpoint, err := readCheckpoint(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -75,15 +75,15 @@ func Open(dir string, o Options) (*DB, error) {
 		b:       b,
 		ro:      o.ReadOnly,
 		sync:    atomicfile.Sync,
-		applied: mark,
-		durable: mark,
+		applied: checkpoint,
+		durable: checkpoint,
 		views:   make(map[uint64]int),
-		hot:     newHotRows(mark.index),
+		hot:     newHotRows(checkpoint.index),
 	}
-	if err := db.checkMarker(); err != nil {
+	if err := db.checkCheckpoint(); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
-	b.SetDiscardTs(mark.index)
+	b.SetDiscardTs(checkpoint.index)
 	return db, nil
 }
 
@@ -97,9 +97,9 @@ func openError(dir string, err error) error {
 	return fmt.Errorf("open metadata in %s: %w", dir, err)
 }
 
-// checkMarker compares the marker with the applied row. A commit writes this row last, so it is
+// checkCheckpoint compares the checkpoint with the applied row. A commit writes this row last, so it is
 // missing if the log was truncated before it.
-func (db *DB) checkMarker() error {
+func (db *DB) checkCheckpoint() error {
 	if db.applied.index == 0 {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (db *DB) checkMarker() error {
 		return err
 	}
 	if got != db.applied {
-		return fmt.Errorf("%w: marker says index %d term %d, rows say %d and %d",
+		return fmt.Errorf("%w: checkpoint says index %d term %d, rows say %d and %d",
 			ErrCorrupt, db.applied.index, db.applied.term, got.index, got.term)
 	}
 	return nil
@@ -132,7 +132,7 @@ func (db *DB) Applied() (index, term uint64) {
 	return db.applied.index, db.applied.term
 }
 
-// Newest returns the highest index of any row, including rows after the marker, which are invisible
+// Newest returns the highest index of any row, including rows after the checkpoint, which are invisible
 // until they are applied again. The raft log must reach this index.
 func (db *DB) Newest() uint64 { return db.b.MaxVersion() }
 
@@ -177,7 +177,7 @@ func (db *DB) discard() {
 
 // write commits rows at p.index, the applied row last. It may use several badger transactions with
 // the same timestamp. This is safe, because there are no reads at this timestamp before db.applied
-// changes, and after a crash the database returns to the marker.
+// changes, and after a crash the database returns to the checkpoint.
 func (db *DB) write(rows map[string][]byte, p position) error {
 	b := db.b.NewTransactionAt(p.index, true)
 	defer func() { b.Discard() }()

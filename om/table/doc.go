@@ -85,8 +85,8 @@
 //
 // badger runs in managed mode. The commit timestamp is the raft index of the last entry of the
 // batch. Commits are not synced. Barrier fsyncs their files, and only then moves the durable
-// marker, a small file MARKER with a checksum. Open always returns to the marker. The files may
+// checkpoint, a small file MARKER with a checksum. Open always returns to the checkpoint. The files may
 // still contain rows with higher timestamps, completely or in part, but these are invisible, and the
 // replay of the raft log overwrites them. DESIGN.md explains why this is correct. Compaction
-// removes versions that are older than the marker, except those that an open View needs.
+// removes versions that are older than the checkpoint, except those that an open View needs.
 package table

@@ -36,13 +36,13 @@ func FuzzKeyRow(f *testing.F) {
 	})
 }
 
-// FuzzMarker: a marker with a wrong checksum is refused.
-func FuzzMarker(f *testing.F) {
+// FuzzCheckpoint: a checkpoint with a wrong checksum is refused.
+func FuzzCheckpoint(f *testing.F) {
 	dir := f.TempDir()
-	if err := writeMarker(dir, position{5, 2}, atomicfile.Sync); err != nil {
+	if err := writeCheckpoint(dir, position{5, 2}, atomicfile.Sync); err != nil {
 		f.Fatal(err)
 	}
-	good, err := os.ReadFile(filepath.Join(dir, markerName))
+	good, err := os.ReadFile(filepath.Join(dir, checkpointName))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -51,14 +51,14 @@ func FuzzMarker(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, markerName), b, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, checkpointName), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		p, err := readMarker(dir)
+		p, err := readCheckpoint(dir)
 		if err != nil {
 			return
 		}
-		want := binary.BigEndian.AppendUint64([]byte(markerMagic), p.index)
+		want := binary.BigEndian.AppendUint64([]byte(checkpointMagic), p.index)
 		want = binary.BigEndian.AppendUint64(want, p.term)
 		want = binary.BigEndian.AppendUint32(want, crc32c.Sum(want))
 		if !bytes.Equal(want, b) {

@@ -17,7 +17,7 @@ func Replace(dir, newDir string) error {
 	if filepath.Dir(filepath.Clean(dir)) != filepath.Dir(filepath.Clean(newDir)) {
 		return fmt.Errorf("replace %s: %s is not beside it", dir, newDir)
 	}
-	if p, err := readMarker(newDir); err != nil || p.index == 0 {
+	if p, err := readCheckpoint(newDir); err != nil || p.index == 0 {
 		return errors.Join(err, fmt.Errorf("replace %s: %s is not a complete database", dir, newDir))
 	}
 	if err := recoverReplace(dir); err != nil {

@@ -82,7 +82,7 @@ func TestCommitMovesApplied(t *testing.T) {
 	}
 }
 
-func TestOpenGoesBackToTheMarker(t *testing.T) {
+func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir)
 	set(t, db, 1, "a", "1")
@@ -99,7 +99,7 @@ func TestOpenGoesBackToTheMarker(t *testing.T) {
 		t.Fatalf("applied %d", index)
 	}
 	if value(db, "a") != "1" || value(db, "b") != "" {
-		t.Error("rows beyond the marker are visible")
+		t.Error("rows beyond the checkpoint are visible")
 	}
 	set(t, db, 3, "a", "2") // replay with another batch
 	if value(db, "a") != "2" || value(db, "b") != "3" {
@@ -115,7 +115,7 @@ func TestOpenGoesBackToTheMarker(t *testing.T) {
 	}
 }
 
-func TestWithoutMarkerNothingIsApplied(t *testing.T) {
+func TestWithoutCheckpointNothingIsApplied(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir)
 	set(t, db, 5, "a", "1")
@@ -125,7 +125,7 @@ func TestWithoutMarkerNothingIsApplied(t *testing.T) {
 	db = open(t, dir)
 	defer closed(t, db)
 	if index, _ := db.Applied(); index != 0 || value(db, "a") != "" {
-		t.Error("a database without a marker is not empty")
+		t.Error("a database without a checkpoint is not empty")
 	}
 }
 
@@ -170,19 +170,19 @@ func TestDamageIsRefused(t *testing.T) {
 		return dir
 	}
 	dir := make()
-	name := filepath.Join(dir, markerName)
+	name := filepath.Join(dir, checkpointName)
 	b, _ := os.ReadFile(name)
 	b[9] ^= 1
 	os.WriteFile(name, b, 0o600)
 	if _, err := Open(dir, small()); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("damaged marker: %v", err)
+		t.Errorf("damaged checkpoint: %v", err)
 	}
 	dir = make()
-	if err := writeMarker(dir, position{3, 1}, atomicfile.Sync); err != nil {
+	if err := writeCheckpoint(dir, position{3, 1}, atomicfile.Sync); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(dir, small()); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("marker beyond the rows: %v", err)
+		t.Errorf("checkpoint beyond the rows: %v", err)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // Node is a datanode as om knows it now.
 type Node struct {
 	ID     string
-	Place  fleet.Place
+	Domain fleet.FailureDomain
 	Health fleet.Health
 	State  ompb.NodeState
 	Free   uint64 // bytes
@@ -30,13 +30,13 @@ type Replica struct {
 
 // Container is the input of Evaluate.
 type Container struct {
-	Info     *ompb.ContainerInfo // as the log records it
+	Info     *ompb.ContainerInfo // as the metadata records it
 	Factor   int                 // replicas wanted
 	Listed   bool                // om has blocks of it that are not freed, or nothing depends on it
 	Replicas []Replica
-	Arriving int           // copies to further nodes under way
-	Places   []fleet.Place // of nodes that could take a replica
-	Settled  bool          // the Suspect condition has lasted for a while
+	Arriving int                   // copies to further nodes under way
+	Domains  []fleet.FailureDomain // of nodes that could take a replica
+	Settled  bool                  // the Suspect condition has lasted for a while
 	// Incomplete: a datanode has found that its replica lacks blocks that om lists.
 	Incomplete bool
 	// MaintenanceMinimum replicas must be elsewhere while nodes are in maintenance.
@@ -52,25 +52,25 @@ type Container struct {
 	Goal          Goal
 }
 
-// PlacesWithout returns the places of all members but the dead ones and the given node.
-func (c *Container) PlacesWithout(node string) (places []fleet.Place) {
+// DomainsWithout returns the failure domains of all members but the dead ones and the given node.
+func (c *Container) DomainsWithout(node string) (domains []fleet.FailureDomain) {
 	for _, r := range c.Replicas {
 		if r.Member && r.Node.Health != fleet.Dead && r.Node.ID != node {
-			places = append(places, r.Node.Place)
+			domains = append(domains, r.Node.Domain)
 		}
 	}
 	for _, sh := range c.Shards {
 		if sh.Node.Health != fleet.Dead && sh.Node.ID != node {
-			places = append(places, sh.Node.Place)
+			domains = append(domains, sh.Node.Domain)
 		}
 	}
-	return places
+	return domains
 }
 
-// Exposure returns the exposure that the container would have with its members in these places.
-func (c *Container) Exposure(places []fleet.Place) int {
+// Exposure returns the exposure that the container would have with its members in these failure domains.
+func (c *Container) Exposure(domains []fleet.FailureDomain) int {
 	if c.Info.Encoding != nil {
-		return fleet.ShardExposure(places, c.Scheme().Parity)
+		return fleet.ShardExposure(domains, c.Scheme().Parity)
 	}
-	return fleet.Exposure(places)
+	return fleet.Exposure(domains)
 }

@@ -1,5 +1,5 @@
 // Conversions between replicas and shards, and from one generation of shards to another. They have no state of
-// their own: each step follows from the log and the reports, so a new leader continues where the last one stopped.
+// their own: each step follows from the metadata and the reports, so a new leader continues where the last one stopped.
 
 package evaluation
 
@@ -21,7 +21,7 @@ type Goal struct {
 	MinSize uint64      // bytes from which a container is encoded
 
 	Upgrading  bool // an om or a datanode does not support shards yet
-	Fits       bool // enough datanodes in enough places have room for it
+	Fits       bool // enough datanodes in enough failure domains have room for it
 	FitsAgain  bool // the same with the present scheme; only set if a repair of a shard has failed
 	Converting bool // an order to encode it is running, or has to wait after a failure
 	Unfinished bool // it was found to have blocks that are not committed yet
@@ -281,7 +281,7 @@ type generation struct {
 	away     bool // one of the nodes is not in service, and may be turned off
 }
 
-// generations returns the encodings that datanodes report and the log does not have, the newest first.
+// generations returns the encodings that datanodes report and the metadata does not have, the newest first.
 func (j *evaluator) generations() (list []*generation) {
 	for _, sh := range j.Strays {
 		shards := ompb.SchemeOf(sh.Report.Encoding).Shards()
@@ -305,7 +305,7 @@ func (j *evaluator) generations() (list []*generation) {
 }
 
 // removeOld deletes the shards of other generations, and the replicas of an encoded container. It does so only
-// while all that the log names is sound.
+// while all that the metadata names is sound.
 func (j *evaluator) removeOld() {
 	if j.Info.Preserved || !j.Info.Fenced {
 		return

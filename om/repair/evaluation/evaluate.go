@@ -1,5 +1,5 @@
 // Package evaluation decides what is wrong with a container's replicas and what to do about it.
-// Evaluate is a pure function of the container's row in the log, the reports of datanodes, and
+// Evaluate is a pure function of the container's row in the metadata, the reports of datanodes, and
 // their state. It never gives up a replica before the others are known to be sufficient.
 //
 // Terms:
@@ -11,7 +11,7 @@
 //   - If a node has not reported to this om yet, its replica is neither present nor missing. Nothing
 //     is done about it or because of it.
 //   - A shard of an encoded container is sound if a healthy node reports it without damage. It is a stray
-//     if the log does not name its node for it, or has another generation.
+//     if the metadata does not name its node for it, or has another generation.
 package evaluation
 
 import (
@@ -272,7 +272,7 @@ type Action struct {
 	Kind     Kind
 	Node     string
 	Replaces string // Copy: the member to remove, "" if none
-	Safer    bool   // Copy: only to a place that makes the container safer
+	Safer    bool   // Copy: only to a failure domain that makes the container safer
 	Rescue   bool   // Encode: from shards that cannot be rebuilt
 
 	Shard    int

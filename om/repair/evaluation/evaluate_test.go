@@ -59,7 +59,7 @@ func parse(t *testing.T, s string) Replica {
 		case "busy":
 			r.Busy = true
 		case "rack":
-			r.Node.Place = place(value)
+			r.Node.Domain = place(value)
 		case "free":
 			r.Node.Free = n
 		default:
@@ -70,9 +70,9 @@ func parse(t *testing.T, s string) Replica {
 }
 
 // place parses "rack" or "rack/machine".
-func place(s string) fleet.Place {
+func place(s string) fleet.FailureDomain {
 	rack, machine, _ := strings.Cut(s, "/")
-	return fleet.Place{Rack: rack, Machine: machine}
+	return fleet.FailureDomain{Rack: rack, Machine: machine}
 }
 
 func (a Action) String() string {
@@ -206,7 +206,7 @@ func TestEvaluate(t *testing.T) {
 					c.Arriving = 1
 				case "racks":
 					for p := range strings.SplitSeq(value, "+") {
-						c.Places = append(c.Places, place(p))
+						c.Domains = append(c.Domains, place(p))
 					}
 				case "minimum":
 					_, _ = fmt.Sscan(value, &c.MaintenanceMinimum)

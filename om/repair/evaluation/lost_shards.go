@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Shard is a shard of an encoded container that the log names or a datanode reports.
+// Shard is a shard of an encoded container that the metadata names or a datanode reports.
 type Shard struct {
 	Node   Node
 	Number int
@@ -84,12 +84,12 @@ func (c *Container) Unencoded() (locals []uint64) {
 	return locals
 }
 
-// isCurrent reports whether a stray shard belongs to the encoding in the log.
+// isCurrent reports whether a stray shard belongs to the encoding in the metadata.
 func (c *Container) isCurrent(sh Shard) bool {
 	return sh.Generation() == c.Info.Encoding.GetGeneration() && sh.Number < len(c.Shards)
 }
 
-// HasShard reports whether the node is a member, or holds a shard of the encoding in the log.
+// HasShard reports whether the node is a member, or holds a shard of the encoding in the metadata.
 func (c *Container) HasShard(node string) bool {
 	return slices.Contains(c.Info.Nodes, node) || c.hasOtherShard(node)
 }
@@ -150,7 +150,7 @@ func (j *evaluator) complete() bool {
 
 func (j *evaluator) exposed() bool {
 	return count(j.Shards, func(sh Shard) bool { return sh.Node.inService() }) == len(j.Shards) &&
-		j.Exposure(j.PlacesWithout("")) > j.LeastExposure
+		j.Exposure(j.DomainsWithout("")) > j.LeastExposure
 }
 
 // misfits returns the members whose shards are lost or damaged, or have to move to other nodes.

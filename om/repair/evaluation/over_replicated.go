@@ -67,15 +67,15 @@ func (j *evaluator) covered(o Replica) bool {
 // the node with the least free space.
 func (j *evaluator) surplus() string {
 	var list []Replica
-	var places []fleet.Place
+	var domains []fleet.FailureDomain
 	for _, r := range j.members {
 		if r.Node.inService() && j.isSound(r) {
-			list, places = append(list, r), append(places, r.Node.Place)
+			list, domains = append(list, r), append(domains, r.Node.Domain)
 		}
 	}
 	best, least := 0, 0
 	for i, r := range list {
-		others := fleet.Exposure(slices.Delete(slices.Clone(places), i, i+1))
+		others := fleet.Exposure(slices.Delete(slices.Clone(domains), i, i+1))
 		fuller := cmp.Or(cmp.Compare(r.Node.Free, list[best].Node.Free), cmp.Compare(r.Node.ID, list[best].Node.ID)) < 0
 		if i == 0 || others < least || (others == least && fuller) {
 			best, least = i, others
@@ -84,14 +84,14 @@ func (j *evaluator) surplus() string {
 	return list[best].Node.ID
 }
 
-// misplaced reports whether another place for one of the replicas would make the container safer.
+// misplaced reports whether another failure domain for one of the replicas would make the container safer.
 func (j *evaluator) misplaced() bool {
-	places := make([]fleet.Place, 0, len(j.members))
+	domains := make([]fleet.FailureDomain, 0, len(j.members))
 	for _, r := range j.members {
 		if !r.Node.leaving() {
-			places = append(places, r.Node.Place)
+			domains = append(domains, r.Node.Domain)
 		}
 	}
-	return fleet.Exposure(places) > 0 && slices.ContainsFunc(j.Places,
-		func(p fleet.Place) bool { return fleet.Safer(places, p) })
+	return fleet.Exposure(domains) > 0 && slices.ContainsFunc(j.Domains,
+		func(p fleet.FailureDomain) bool { return fleet.Safer(domains, p) })
 }
