@@ -127,6 +127,9 @@ func (a *Control) FindCaller(r *request.Request, token string) (*iam.Caller, str
 func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error) {
 	again := *r
 	again.Start, again.Budget = time.Now(), new(authz.Budget)
+	if !r.Auth.Date.IsZero() { // s3:signatureAge limits when a request may begin, not how long it takes
+		again.Auth.Date = r.Auth.Date.Add(again.Start.Sub(r.Start))
+	}
 	if !a.Secure || r.Caller == nil {
 		return &again, nil
 	}
