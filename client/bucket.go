@@ -34,7 +34,7 @@ type Bucket struct {
 	PublicAccessBlock *PublicAccessBlock
 	ACL               *ACL // nil: private
 	Encryption        *DefaultEncryption
-	// Documents holds the raft index of the last change of each document of the bucket.
+	// Documents maps each document of the bucket to the raft index of its last change. It must not be changed.
 	Documents map[string]uint64
 	Usage     Usage    // only from GetBucket and ListBuckets
 	History   *History // likewise; nil if om keeps none

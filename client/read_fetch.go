@@ -88,11 +88,8 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 		return response{}, ozerr.New(ozerr.Unavailable, "block %d/%d has no known replica",
 			p.block.GetId().GetContainer(), p.block.GetId().GetLocal())
 	}
-	if len(order) > 1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
-		defer cancel() // ends the other reads
-	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the other reads
 	responses := make(chan response, len(order))
 	progress := newSignal()
 	asked := 0

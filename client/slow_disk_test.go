@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -196,4 +198,34 @@ func TestSlowDisk(t *testing.T) {
 			})
 		})
 	}
+}
+
+// lateNode is a datanode whose responses arrive after the client has stopped waiting for them.
+type lateNode struct {
+	Blocks
+	writes *atomic.Int32
+}
+
+func (n lateNode) Node(*commonpb.Node) Blocks { return n }
+
+func (n lateNode) Write(context.Context, *dnpb.WriteRequest, []byte) error {
+	n.writes.Add(1)
+	time.Sleep(DefaultConfig().WriteTimeout + time.Second)
+	return ozerr.New(ozerr.InProgress, "the disk is slow")
+}
+
+// A write that the client has given up is not repeated, even if the caller's context does not end.
+func TestAbandonedWriteEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := lateNode{writes: new(atomic.Int32)}
+		c := New(newWorld(1, 1, 1), n, DefaultConfig())
+		if _, err := c.PutObject(t.Context(), keyNamed("k"), strings.NewReader("x"), PutOptions{}); err == nil {
+			t.Fatal("the object was stored")
+		}
+		before := n.writes.Load()
+		time.Sleep(10 * time.Minute)
+		if after, err := n.writes.Load(), c.Close(); after != before || err != nil {
+			t.Errorf("%d more writes; Close: %v", after-before, err)
+		}
+	})
 }

@@ -33,11 +33,8 @@ const stragglerFactor = 4
 // goroutine holds ch until it does.
 func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough int, req *dnpb.WriteRequest, ch *chunk,
 	data []byte) (acked []*commonpb.Node, failed []replicaError) {
-	if len(nodes) > 1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
-		defer cancel() // ends the writes that were too slow
-	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the writes that were too slow
 	req.ProgressMs = ProgressMs(c.cfg.WriteTimeout)
 	results, progress := make(chan writeResult, len(nodes)), newSignal()
 	for i, n := range nodes {
