@@ -29,7 +29,7 @@ func withOptionalObjects(store storage.Store, cfg *Config) storage.Store {
 	if cfg.Source != nil {
 		store = readthrough.Store{Store: store, Source: cfg.Source, Secure: cfg.Secure}
 	}
-	return imported.Store{Store: veeam.Store{Store: store}}
+	return &imported.Store{Store: &veeam.Store{Store: store}}
 }
 
 // maxScrapes is how many requests for metrics are answered at the same time. Others get 503.

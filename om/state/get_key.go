@@ -7,12 +7,9 @@ import (
 
 // getKey returns a version and the nodes of its blocks, or a delete marker. The bucket and the nodes in the
 // response are shared with other responses.
-func (c *call) getKey(r *ompb.GetKey) (*ompb.Response, error) {
-	b, err := c.sharedBucket(r.Ref, r.ExpectedOwner)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error) {
 	result := &ompb.KeyResult{Bucket: b, Locations: map[uint64]*ompb.Replicas{}}
+	var err error
 	if r.At != nil {
 		result.Key, result.AtIndex, err = c.objectAt(b, r.Key, r.VersionId, r.At)
 	} else if result.Key = c.requested(b, r); result.Key == nil {

@@ -3,6 +3,8 @@ package state
 import (
 	"reflect"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -18,7 +20,7 @@ var changes = newHandlers(
 	handle((*call).countUsage),
 
 	// Keys
-	inBucket((*call).commitKey),
+	inSharedBucket((*call).commitKey),
 	handle((*call).deleteKeys),
 	handle((*call).copyKey),
 	inBucket((*call).renameKey),
@@ -84,7 +86,7 @@ var reads = newHandlers(
 	handle((*call).getUsage),
 
 	// Keys and uploads
-	handle((*call).getKey),
+	inSharedBucket((*call).getKey),
 	inBucket((*call).listKeys),
 	inBucket((*call).listVersions),
 	inUpload((*call).getUpload),
@@ -147,8 +149,15 @@ type bucketRequest interface {
 
 // inBucket returns the handler that calls f with the bucket that the request names.
 func inBucket[R bucketRequest](f func(*call, *ompb.BucketInfo, R) (*ompb.Response, error)) handler {
+	return inSharedBucket(func(c *call, b *ompb.BucketInfo, r R) (*ompb.Response, error) {
+		return f(c, proto.CloneOf(b), r)
+	})
+}
+
+// inSharedBucket is inBucket for frequent requests that do not change the bucket. It saves a copy.
+func inSharedBucket[R bucketRequest](f func(*call, *ompb.BucketInfo, R) (*ompb.Response, error)) handler {
 	return handle(func(c *call, r R) (*ompb.Response, error) {
-		b, err := c.bucket(r.GetRef(), r.GetExpectedOwner())
+		b, err := c.sharedBucket(r.GetRef(), r.GetExpectedOwner())
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,12 @@ import (
 
 // New returns the request for an operation, such as a *CommitKey. It panics if op is another message.
 func New(op proto.Message) *Request {
+	switch op := op.(type) { // GET and PUT go without reflection
+	case *GetKey:
+		return &Request{Op: &Request_GetKey{op}}
+	case *CommitKey:
+		return &Request{Op: &Request_CommitKey{op}}
+	}
 	wrapper, ok := wrappers()[reflect.TypeOf(op)]
 	if !ok {
 		panic(fmt.Sprintf("ompb: %T is not an operation", op))

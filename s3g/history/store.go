@@ -25,7 +25,7 @@ type lister func(context.Context, snapshotpath.Store, client.BucketRef, client.L
 type listerKey struct{}
 
 // ListObjects implements storage.Objects.
-func (s Store) ListObjects(ctx context.Context, ref client.BucketRef, o client.ListOptions) (client.Listing, error) {
+func (s *Store) ListObjects(ctx context.Context, ref client.BucketRef, o client.ListOptions) (client.Listing, error) {
 	if list, ok := ctx.Value(listerKey{}).(lister); ok {
 		return list(ctx, s.Base, ref, o)
 	}
@@ -33,7 +33,7 @@ func (s Store) ListObjects(ctx context.Context, ref client.BucketRef, o client.L
 }
 
 // GetObject implements storage.Objects.
-func (s Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
+func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
 	if !ref.At.IsZero() {
 		return s.Base.GetObject(ctx, ref, expectedOwner)
 	}
@@ -41,7 +41,7 @@ func (s Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner s
 }
 
 // PutObject implements storage.Objects.
-func (s Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
+func (s *Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
 	if err := snapshotpath.CheckWrite(ctx, s.Base, ref.BucketRef, ref.Key); err != nil {
 		return client.Object{}, err
@@ -50,7 +50,7 @@ func (s Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 }
 
 // CopyObject implements storage.Objects.
-func (s Store) CopyObject(ctx context.Context, src, dst client.KeyRef, o client.CopyOptions) (client.Object, error) {
+func (s *Store) CopyObject(ctx context.Context, src, dst client.KeyRef, o client.CopyOptions) (client.Object, error) {
 	if err := snapshotpath.CheckWrite(ctx, s.Base, dst.BucketRef, dst.Key); err != nil {
 		return client.Object{}, err
 	}
@@ -58,7 +58,7 @@ func (s Store) CopyObject(ctx context.Context, src, dst client.KeyRef, o client.
 }
 
 // RenameObject implements storage.Objects.
-func (s Store) RenameObject(ctx context.Context, ref client.KeyRef, to string, o client.RenameOptions) error {
+func (s *Store) RenameObject(ctx context.Context, ref client.KeyRef, to string, o client.RenameOptions) error {
 	if err := snapshotpath.CheckWrite(ctx, s.Base, ref.BucketRef, ref.Key, to); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s Store) RenameObject(ctx context.Context, ref client.KeyRef, to string, o
 }
 
 // CreateUpload implements storage.Uploads.
-func (s Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.UploadOptions) (client.Upload, error) {
+func (s *Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.UploadOptions) (client.Upload, error) {
 	if err := snapshotpath.CheckWrite(ctx, s.Base, ref.BucketRef, ref.Key); err != nil {
 		return client.Upload{}, err
 	}
@@ -74,7 +74,7 @@ func (s Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.Upl
 }
 
 // DeleteBucket implements storage.Buckets. Its error says if snapshots are the reason why a bucket is not empty.
-func (s Store) DeleteBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) error {
+func (s *Store) DeleteBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) error {
 	err := s.Store.DeleteBucket(ctx, ref, expectedOwner)
 	if errors.Is(err, ozerr.BucketNotEmpty) {
 		if b, _ := s.GetBucket(ctx, ref, expectedOwner); b.History != nil && b.History.Snapshots > 0 {
@@ -87,7 +87,7 @@ func (s Store) DeleteBucket(ctx context.Context, ref client.BucketRef, expectedO
 }
 
 // DeleteObjects implements storage.Objects. If one of the keys is in the past, it deletes none.
-func (s Store) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
+func (s *Store) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
 	expectedOwner string) ([]client.DeleteResult, error) {
 	if err := snapshotpath.CheckDelete(ctx, s.Base, ref, keys); err != nil {
 		return nil, err

@@ -161,7 +161,9 @@ func setChecksums(h http.Header, r *request.Request, o *client.Object, v view) {
 // putChecksums sets x-amz-checksum-* and -type.
 func putChecksums(h http.Header, sums []client.Checksum) {
 	for _, c := range sums {
-		h.Set("X-Amz-Checksum-"+c.Algorithm, c.Value)
+		if header := payload.Header(c.Algorithm); header != "" {
+			h[header] = []string{c.Value}
+		}
 		if c.Type != "" {
 			h["X-Amz-Checksum-Type"] = []string{c.Type}
 		}

@@ -52,9 +52,10 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 		}
 	}
 	options.Encryption, options.ExpectedOwner = encrypter.Encryption(), r.ExpectedOwner(on)
+	appends := options.WriteOffset != nil
 	options.Finish = func(int64) (client.Digests, error) {
 		digests, err := encrypter.Digests(body)
-		if err == nil && options.WriteOffset != nil {
+		if err == nil && appends {
 			err = s.allowMoreNow(r, on)
 		}
 		return digests, err

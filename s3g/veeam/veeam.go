@@ -31,7 +31,7 @@ type Store struct{ storage.Store }
 const etagPrefix = "sosapi-"
 
 // GetObject implements storage.Objects.
-func (s Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
+func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
 	o, missing := s.Store.GetObject(ctx, ref, expectedOwner)
 	if missing == nil || (ref.Key != systemKey && ref.Key != capacityKey) || ref.VersionID != "" ||
 		!errors.Is(missing, ozerr.KeyNotFound) {
@@ -56,7 +56,7 @@ func (s Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner s
 }
 
 // ReadObject implements storage.Objects.
-func (s Store) ReadObject(ctx context.Context, o client.Object, off, n int64) client.Reader {
+func (s *Store) ReadObject(ctx context.Context, o client.Object, off, n int64) client.Reader {
 	if o.Generation != storage.NoGeneration {
 		return s.Store.ReadObject(ctx, o, off, n)
 	}
@@ -84,7 +84,7 @@ func (inMemory) Close() error { return nil }
 
 // capacity returns the space for objects in b: that of the datanodes, divided by the number of
 // replicas, or the quota of the bucket if it is lower.
-func (s Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, err error) {
+func (s *Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, err error) {
 	status, err := s.Status(ctx)
 	if err != nil {
 		return c, err

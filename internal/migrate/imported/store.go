@@ -18,7 +18,7 @@ func originalOf(ctx context.Context) *original {
 }
 
 // PutObject implements storage.Objects.
-func (s Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
+func (s *Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
 	if from := originalOf(ctx); from != nil {
 		o.Modified, o.VersionID = from.modified, from.version
@@ -33,7 +33,7 @@ func (s Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 }
 
 // CreateUpload implements storage.Uploads.
-func (s Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.UploadOptions) (client.Upload, error) {
+func (s *Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.UploadOptions) (client.Upload, error) {
 	if from := originalOf(ctx); from != nil {
 		o.VersionID = from.version
 	}
@@ -41,7 +41,7 @@ func (s Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.Upl
 }
 
 // CompleteUpload implements storage.Uploads.
-func (s Store) CompleteUpload(ctx context.Context, ref client.UploadRef, parts []client.Part,
+func (s *Store) CompleteUpload(ctx context.Context, ref client.UploadRef, parts []client.Part,
 	o client.CompleteOptions) (client.Object, error) {
 	if from := originalOf(ctx); from != nil {
 		o.Modified, o.ETag = from.modified, from.etag
@@ -51,7 +51,7 @@ func (s Store) CompleteUpload(ctx context.Context, ref client.UploadRef, parts [
 
 // DeleteObjects implements storage.Objects. An imported deletion adds the delete marker with the id in the query, or
 // removes the version with that id.
-func (s Store) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
+func (s *Store) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
 	expectedOwner string) ([]client.DeleteResult, error) {
 	if from := originalOf(ctx); from != nil {
 		for i := range keys {
