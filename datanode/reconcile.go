@@ -184,7 +184,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 			}
 			continue
 		}
-		r.repair.Quarantine(b.GetLocal(), false)
+		r.repair.EndQuarantine(b.GetLocal())
 		g.Go(func() error { return r.reconcileBlock(gctx, fromList(b), own, here, verify) })
 	}
 	unknown, err := r.unlistedBlocks(ctx, after, last, page, stored, fenced)
@@ -199,7 +199,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	}
 	for local := range stored {
 		if fenced {
-			r.repair.Quarantine(local, true)
+			r.repair.Quarantine(local)
 		}
 	}
 	return r.repair.Delete(ctx, freed)

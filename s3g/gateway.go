@@ -203,7 +203,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 // authorize decides whether the caller may use the operation of row, unless its handler decides.
 func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) error {
 	if r.Auth.Kind != sigv4.Anonymous {
-		r.Incoming.SetUnverified(nil, false)
+		r.Incoming.SetVerified()
 	} else if g.cfg.Secure {
 		r.Incoming.SetUnverified(r.Ticket, row.op != "PostObject") // everything but uploads is buffered
 	}
@@ -219,7 +219,7 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 			return err
 		}
 	}
-	r.Incoming.SetUnverified(nil, false)
+	r.Incoming.SetVerified()
 	return invalid
 }
 

@@ -78,7 +78,11 @@ func (x *session) mend(s *store.Set) error {
 			r.Abort()
 			return err
 		}
-		r.Quarantine(4, step.container == 1)
+		if step.container == 1 {
+			r.Quarantine(4)
+		} else {
+			r.EndQuarantine(4)
+		}
 		if err := r.Finish(ctx); err != nil {
 			return err
 		}

@@ -171,7 +171,11 @@ func (m *model) aside() {
 		if r.Missing() {
 			m.t.Fatalf("the container of %v is not there", n)
 		}
-		r.Quarantine(n.local, in)
+		if in {
+			r.Quarantine(n.local)
+		} else {
+			r.EndQuarantine(n.local)
+		}
 		acked, err := m.step(func() error { return r.Finish(ctx) })
 		m.noError("quarantine", err)
 		if !acked {

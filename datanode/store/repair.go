@@ -152,18 +152,20 @@ func (r *Repair) Delete(ctx context.Context, locals []uint64) error {
 	return r.to.disk.do(ctx, func() error { return r.to.delete(ctx, locals) })
 }
 
-// Quarantine puts a block in quarantine, or takes it out. The time of a block that is already
-// there does not change.
-func (r *Repair) Quarantine(local uint64, in bool) {
+// Quarantine puts a block in quarantine. The time of a block that is already there does not change.
+func (r *Repair) Quarantine(local uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, was := r.quarantine[local]
-	switch {
-	case in && !was:
+	if _, was := r.quarantine[local]; !was {
 		r.quarantine[local] = r.s.opt.Now().Unix()
-	case !in:
-		delete(r.quarantine, local)
 	}
+}
+
+// EndQuarantine takes a block out of quarantine, if it is there.
+func (r *Repair) EndQuarantine(local uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.quarantine, local)
 }
 
 // Finish returns nil when everything is durable and visible.

@@ -242,8 +242,8 @@ func TestQuarantine(t *testing.T) {
 	keep(t, s, block(1, 4), data)
 	must(t, s.CloseContainer(ctx, 1))
 	r := begin(t, s, 1)
-	r.Quarantine(4, true)
-	r.Quarantine(77, true) // does not exist
+	r.Quarantine(4)
+	r.Quarantine(77) // does not exist
 	must(t, r.Finish(ctx))
 	aside := func(blocks, aside uint64) {
 		t.Helper()
@@ -267,16 +267,16 @@ func TestQuarantine(t *testing.T) {
 	again(mem.Crash(rand.New(rand.NewPCG(1, 1))))
 	aside(3, 1)
 	r = begin(t, s, 1)
-	r.Quarantine(4, false)
+	r.EndQuarantine(4)
 	must(t, r.Finish(ctx))
 	aside(4, 0)
 	r = begin(t, s, 1)
-	r.Quarantine(4, true)
+	r.Quarantine(4)
 	must(t, r.Finish(ctx))
 	now = now.Add(3 * 24 * time.Hour)
 	again(mem.Kill())
 	r = begin(t, s, 1)
-	r.Quarantine(4, true) // must not extend the time in quarantine
+	r.Quarantine(4) // must not extend the time in quarantine
 	must(t, r.Finish(ctx))
 	must(t, s.Delete(ctx, []*commonpb.BlockID{block(1, 1), block(1, 2), block(1, 3)}))
 	must(t, s.Maintain(ctx, now))
@@ -331,7 +331,7 @@ func TestCompact(t *testing.T) {
 	}
 	must(t, s.CloseContainer(ctx, 1))
 	r := begin(t, s, 1)
-	r.Quarantine(20, true)
+	r.Quarantine(20)
 	must(t, r.Finish(ctx))
 	must(t, s.Maintain(ctx, time.Now()))
 	before := reportOf(s, 1)

@@ -60,7 +60,7 @@ func WithVersion(action string) string {
 // known reports whether an action of a policy, in lower case and perhaps with wildcards, matches
 // any action on buckets and on objects.
 func known(action string) (buckets, objects bool) {
-	p := newPattern(action, true, false)
+	p := wildcardPattern(action)
 	matches := func(name string) bool { return match(p.end, strings.ToLower(name)) }
 	return slices.ContainsFunc(bucketActions, matches), slices.ContainsFunc(objectActions, matches)
 }

@@ -187,7 +187,7 @@ func (s *statement) parseActions(n *node, l language) error {
 		if buckets, objects := known(v); !l.iam && !buckets && !objects {
 			return malformed("Policy has invalid action")
 		}
-		p := newPattern(v, true, false)
+		p := wildcardPattern(v)
 		s.actions = append(s.actions, p.end)
 	}
 	return nil

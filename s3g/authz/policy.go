@@ -127,7 +127,7 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 
 // Unreadable returns the policy that replaces one that cannot be parsed: it denies everything.
 func Unreadable() *Policy {
-	all := newPattern("*", true, false)
+	all := wildcardPattern("*")
 	return &Policy{statements: []statement{{
 		sid: "(the policy cannot be read)", principals: &principals{everybody: true}, actions: []string{all.end},
 		resources: []pattern{all},

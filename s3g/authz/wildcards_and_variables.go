@@ -62,6 +62,9 @@ func newPattern(source string, wild, variables bool) pattern {
 	}
 }
 
+// wildcardPattern returns a pattern with wildcards, but without variables.
+func wildcardPattern(source string) pattern { return newPattern(source, true, false) }
+
 // maxExpanded is longer than a policy (20 KiB) and the longest value in a request (32 KiB) together. What follows
 // in an expanded pattern makes no difference, because it can no longer match.
 const maxExpanded = 1 << 16
@@ -181,5 +184,5 @@ func cutThrough(s, part string) (string, bool) {
 
 // glob is match for a pattern without variables.
 func glob(source, s string) bool {
-	return match(newPattern(source, true, false).end, s)
+	return match(wildcardPattern(source).end, s)
 }

@@ -43,7 +43,7 @@ func FuzzMatch(f *testing.F) {
 		if len(source) > 20 || len(s) > 20 || !utf8.ValidString(source) || !utf8.ValidString(s) {
 			return
 		}
-		p := newPattern(source, true, false).end
+		p := wildcardPattern(source).end
 		if got, want := match(p, s), matchesSlowly(p, s); got != want {
 			t.Errorf("match(%q, %q) = %v, want %v", source, s, got, want)
 		}

@@ -52,12 +52,15 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 
 // SetUnverified marks the client as one without valid credentials. While Read waits for it, other
 // requests can use the slot and the memory of t. buffered means that the operation keeps the whole
-// body in memory. In this case t keeps its memory. A nil t removes the mark.
+// body in memory. In this case t keeps its memory.
 func (b *Body) SetUnverified(t *Ticket, buffered bool) {
 	if b != nil {
 		b.unverified, b.buffered = t, buffered
 	}
 }
+
+// SetVerified removes the mark of SetUnverified.
+func (b *Body) SetVerified() { b.SetUnverified(nil, false) }
 
 // Refuse adds headers to the response to a request that failed. Clients that see
 // "Connection: close" stop sending a large body.

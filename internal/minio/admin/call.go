@@ -34,7 +34,7 @@ type task func() (any, error)
 type file []byte
 
 func (c *call) execute(op *operation) (any, error) {
-	if op.sealed && c.Secret == "" {
+	if op.encrypted && c.Secret == "" {
 		return nil, errOpen
 	}
 	possible := func(action string) bool {
@@ -63,10 +63,10 @@ func (c *call) derive(f func(secret string, document []byte) ([]byte, error), do
 	return f(c.Secret, document)
 }
 
-// read parses the document of the request, which is encrypted if sealed is set.
-func (c *call) read(sealed bool, v any) error {
+// read parses the document of the request, after decrypting it if it is encrypted.
+func (c *call) read(encrypted bool, v any) error {
 	text := c.Body
-	if sealed {
+	if encrypted {
 		if c.Secret == "" {
 			return errOpen
 		}

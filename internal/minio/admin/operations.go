@@ -19,9 +19,9 @@ type operation struct {
 	before []string
 	// parse reads the parameters, sets the user, group or policy that they name in the form of IAM,
 	// and returns the task. The task runs only if the caller has the permissions.
-	parse  func(c *call) (task, error)
-	sealed bool // the response is encrypted
-	status int  // of the response; 0: 200
+	parse     func(c *call) (task, error)
+	encrypted bool // the response is encrypted
+	status    int  // of the response; 0: 200
 }
 
 // administration are the actions with which one can change all users and their rights.
@@ -48,7 +48,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 			parse: setStatus(iam.User, "accessKey")},
 		"user-info": {method: "GET", needs: needs("iam:GetUser"), alias: "admin:GetUser", parse: userInfo},
 		"list-users": {method: "GET", needs: needs("iam:ListUsers"), alias: "admin:ListUsers", parse: listUsers,
-			sealed: true},
+			encrypted: true},
 
 		"update-group-members": {method: "PUT", parse: updateGroup},
 		"set-group-status":     {method: "PUT", parse: setStatus(iam.Group, "group")},
@@ -68,16 +68,16 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"set-user-or-group-policy": {method: "PUT", parse: replacePolicies},
 		"idp/builtin/policy/attach": {
 			method: "POST", before: needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"), parse: changePolicies(true),
-			sealed: true,
+			encrypted: true,
 		},
 		"idp/builtin/policy/detach": {
-			method: "POST",
-			before: needs("iam:DetachUserPolicy", "iam:DetachGroupPolicy"),
-			parse:  changePolicies(false),
-			sealed: true,
+			method:    "POST",
+			before:    needs("iam:DetachUserPolicy", "iam:DetachGroupPolicy"),
+			parse:     changePolicies(false),
+			encrypted: true,
 		},
 		"idp/builtin/policy-entities": {method: "GET", needs: needs("iam:ListEntitiesForPolicy"),
-			alias: "admin:ListUserPolicies", parse: policyEntities, sealed: true},
+			alias: "admin:ListUserPolicies", parse: policyEntities, encrypted: true},
 
 		"import-bucket-metadata": {
 			method: "PUT", needs: needs("admin:ImportBucketMetadata"), parse: ofStore(importBuckets),
@@ -93,7 +93,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 
 		"add-service-account": {
 			method: "PUT", before: needs("iam:CreateAccessKey"), needs: needs("iam:CreateAccessKey"),
-			alias: "admin:CreateServiceAccount", parse: addKey, sealed: true,
+			alias: "admin:CreateServiceAccount", parse: addKey, encrypted: true,
 		},
 		"update-service-account": {method: "POST", needs: needs("iam:CreateAccessKey", "iam:UpdateAccessKey"),
 			alias: "admin:UpdateServiceAccount", parse: updateKey, status: http.StatusNoContent},
@@ -105,12 +105,12 @@ var operations = sync.OnceValue(func() map[string]operation {
 			status: http.StatusNoContent,
 		},
 		"info-service-account": {method: "GET", needs: needs("iam:ListAccessKeys"), alias: "admin:ListServiceAccounts",
-			parse: keyInfo, sealed: true},
+			parse: keyInfo, encrypted: true},
 		"info-access-key": {method: "GET", needs: needs("iam:ListAccessKeys"), alias: "admin:ListServiceAccounts",
-			parse: accessKeyInfo, sealed: true},
+			parse: accessKeyInfo, encrypted: true},
 		"list-service-accounts": {method: "GET", needs: needs("iam:ListAccessKeys"), alias: "admin:ListServiceAccounts",
-			parse: listKeys, sealed: true},
-		"list-access-keys-bulk": {method: "GET", parse: listAllKeys, sealed: true},
+			parse: listKeys, encrypted: true},
+		"list-access-keys-bulk": {method: "GET", parse: listAllKeys, encrypted: true},
 	}
 })
 

@@ -218,7 +218,7 @@ func TestActionsOfMinIO(t *testing.T) {
 		{"limited", "DELETE", "remove-user?accessKey=new", "", "200 "},
 	} {
 		body := c.body
-		if path, _, _ := strings.Cut(c.url, "?"); sealed[path] {
+		if path, _, _ := strings.Cut(c.url, "?"); encrypted[path] {
 			body = seal(t, signers[c.who], body)
 		}
 		if got := do(t, h, signers[c.who], c.method, c.url, body); got != c.want {
@@ -227,8 +227,8 @@ func TestActionsOfMinIO(t *testing.T) {
 	}
 }
 
-// sealed are the operations whose request is encrypted.
-var sealed = map[string]bool{
+// encrypted are the operations whose request is encrypted.
+var encrypted = map[string]bool{
 	"add-user": true, "idp/builtin/policy/attach": true, "idp/builtin/policy/detach": true, "add-service-account": true, "update-service-account": true,
 }
 
@@ -242,7 +242,7 @@ func send(t *testing.T, h http.Handler, s s3gtest.Signer, method, path string) s
 			body = strings.Replace(body, `,"group":"none"`, "", 1)
 		}
 	}
-	if sealed[path] {
+	if encrypted[path] {
 		body = seal(t, s, body)
 	}
 	query := "?accessKey=victim&user=victim&users=victim&name=none&group=none&status=enabled&bucket=none&userOrGroup=victim&policyName=readonly"

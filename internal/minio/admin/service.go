@@ -144,7 +144,7 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	default:
 		body, err = json.Marshal(result)
 	}
-	if err == nil && op.sealed {
+	if err == nil && op.encrypted {
 		body, err = c.derive(api.Encrypt, body)
 	}
 	if err != nil {

@@ -49,15 +49,16 @@ func stream(secret string, salt []byte, algorithm byte) (*sio.Stream, error) {
 }
 
 // Decrypt returns the text of a document.
-func Decrypt(secret string, sealed []byte) ([]byte, error) {
-	if len(sealed) < headSize {
+func Decrypt(secret string, encrypted []byte) ([]byte, error) {
+	if len(encrypted) < headSize {
 		return nil, ErrSecret
 	}
-	cipher, err := stream(secret, sealed[:saltSize], sealed[saltSize])
+	cipher, err := stream(secret, encrypted[:saltSize], encrypted[saltSize])
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(cipher.DecryptReader(bytes.NewReader(sealed[headSize:]), sealed[saltSize+1:headSize], nil))
+	nonce := encrypted[saltSize+1 : headSize]
+	text, err := io.ReadAll(cipher.DecryptReader(bytes.NewReader(encrypted[headSize:]), nonce, nil))
 	if err != nil {
 		return nil, ErrSecret
 	}
@@ -73,6 +74,6 @@ func Encrypt(secret string, text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := io.ReadAll(cipher.EncryptReader(bytes.NewReader(text), head[saltSize+1:], nil))
-	return append(head, sealed...), err
+	encrypted, err := io.ReadAll(cipher.EncryptReader(bytes.NewReader(text), head[saltSize+1:], nil))
+	return append(head, encrypted...), err
 }
