@@ -165,7 +165,7 @@ func BenchmarkEncodedBesideClients(b *testing.B) {
 	run("encode", func() {
 		order := r.encodeOrder(4, sixNodes...)
 		r.do(6, order)
-		e = &commonpb.Encoding{Generation: order.Id}
+		e = &commonpb.Encoding{Epoch: order.Id}
 	}, func() {
 		for _, i := range sixNodes {
 			r.do(i, deleteShard(e))

@@ -15,11 +15,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// encode carries out an EncodeContainer order, whose id is the generation.
-func (o *orders) encode(ctx context.Context, generation uint64, what *dnpb.EncodeContainer) error {
+// encode carries out an EncodeContainer order, whose id is the epoch.
+func (o *orders) encode(ctx context.Context, epoch uint64, what *dnpb.EncodeContainer) error {
 	id, start := what.GetContainer(), time.Now()
 	encoding := &commonpb.Encoding{
-		Generation: generation, Data: what.GetEncoding().GetData(), Parity: what.GetEncoding().GetParity(),
+		Epoch: epoch, Data: what.GetEncoding().GetData(), Parity: what.GetEncoding().GetParity(),
 	}
 	group, err := o.s.coder.Group(id, encoding, what.GetNodes())
 	if err != nil {
@@ -30,9 +30,9 @@ func (o *orders) encode(ctx context.Context, generation uint64, what *dnpb.Encod
 		return err
 	}
 	switch c := l.info.GetContainer(); {
-	case c.GetEncoding().GetGeneration() == generation:
+	case c.GetEncoding().GetEpoch() == epoch:
 		return nil // the order is repeated
-	case !c.GetFenced() || c.GetPreserved() || c.GetEncoding().GetGeneration() > generation:
+	case !c.GetFenced() || c.GetPreserved() || c.GetEncoding().GetEpoch() > epoch:
 		return ozerr.New(ozerr.InvalidRequest, "container %d is not fenced, is preserved, or has a later encoding", id)
 	}
 	src, err := o.s.sourceOf(l.info)
@@ -50,7 +50,7 @@ func (o *orders) encode(ctx context.Context, generation uint64, what *dnpb.Encod
 	if bad, ok := errors.AsType[*erasure.BadBlockError](err); ok {
 		o.s.badBlock(&commonpb.BlockID{Container: id, Local: bad.Local}, bad)
 	}
-	o.s.log.Info().Err(err).Uint64("container", id).Uint64("generation", generation).Dur("took", time.Since(start)).
+	o.s.log.Info().Err(err).Uint64("container", id).Uint64("epoch", epoch).Dur("took", time.Since(start)).
 		Msg("container encoded")
 	return err
 }

@@ -60,9 +60,9 @@ func (r *rig) encode(source, data int, on ...int) (e *commonpb.Encoding) {
 }
 
 // shard waits until ok accepts datanode i's report of a shard, which is nil if it has none.
-func (r *rig) shard(i int, generation uint64, what string, ok func(*dnpb.ShardReport) bool) (p *dnpb.ShardReport) {
+func (r *rig) shard(i int, epoch uint64, what string, ok func(*dnpb.ShardReport) bool) (p *dnpb.ShardReport) {
 	r.t.Helper()
-	r.until(what, func() bool { p = r.om.shards[r.dn[i].ID()][generation]; return ok(p) })
+	r.until(what, func() bool { p = r.om.shards[r.dn[i].ID()][epoch]; return ok(p) })
 	return p
 }
 
@@ -101,7 +101,7 @@ func deleteReplica() *dnpb.Order {
 }
 
 func deleteShard(e *commonpb.Encoding) *dnpb.Order {
-	return &dnpb.Order{What: &dnpb.Order_DeleteShard{DeleteShard: &dnpb.DeleteShard{Container: 1, Generation: e.Generation}}}
+	return &dnpb.Order{What: &dnpb.Order_DeleteShard{DeleteShard: &dnpb.DeleteShard{Container: 1, Epoch: e.Epoch}}}
 }
 
 func deleteBlock(local uint64) *dnpb.Order {
@@ -146,7 +146,7 @@ func TestLifeOfAnEncodedContainer(t *testing.T) {
 	blocks := r.fillSmall()
 	replica := r.report(0)
 	first := r.encode(0, 2, 0, 1, 2, 3)
-	if p := r.shard(3, first.Generation, "parity", hasBlocks(len(blocks))); p.Content != replica.Content || p.LiveBytes != replica.UsedBytes {
+	if p := r.shard(3, first.Epoch, "parity", hasBlocks(len(blocks))); p.Content != replica.Content || p.LiveBytes != replica.UsedBytes {
 		t.Fatalf("shard %v of replica %v", p, replica)
 	}
 	r.refuses(0, deleteReplica(), ozerr.InvalidRequest)
@@ -158,8 +158,8 @@ func TestLifeOfAnEncodedContainer(t *testing.T) {
 	r.do(0, deleteReplica())
 	r.om.free(10)
 	r.do(2, deleteBlock(10))
-	r.shard(1, first.Generation, "the deletion before the switch", hasBlocks(len(blocks)-1))
-	r.shard(2, first.Generation, "both deletions", hasBlocks(len(blocks)-2))
+	r.shard(1, first.Epoch, "the deletion before the switch", hasBlocks(len(blocks)-1))
+	r.shard(2, first.Epoch, "both deletions", hasBlocks(len(blocks)-2))
 	if err := r.has(2, 10, blocks[10]); !errors.Is(err, ozerr.BlockNotFound) {
 		t.Errorf("deleted block: %v", err)
 	}
@@ -172,7 +172,7 @@ func TestLifeOfAnEncodedContainer(t *testing.T) {
 	r.start(0)
 	r.logs(first, 0, 1, 2, 3)
 	r.refuses(0, deleteShard(first), ozerr.InvalidRequest)
-	r.shard(0, first.Generation, "the deletions after a start", hasBlocks(len(blocks)))
+	r.shard(0, first.Epoch, "the deletions after a start", hasBlocks(len(blocks)))
 	for i := range 4 {
 		r.check(i, blocks)
 	}
@@ -181,19 +181,19 @@ func TestLifeOfAnEncodedContainer(t *testing.T) {
 	r.check(2, blocks)
 	r.do(4, r.rebuildOrder(first, 1, 0, -1, 2, 3))
 	r.logs(first, 0, 4, 2, 3)
-	r.shard(4, first.Generation, "the deletions in a rebuilt shard", hasBlocks(len(blocks)))
+	r.shard(4, first.Epoch, "the deletions in a rebuilt shard", hasBlocks(len(blocks)))
 
-	// The next generation has another scheme, and is written while a shard is missing.
+	// The next epoch has another scheme, and is written while a shard is missing.
 	r.stop(0)
 	second := r.encode(2, 2, 4, 3, 2)
 	r.check(2, blocks)
 	r.logs(second, 4, 3, 2)
 	for _, i := range []int{2, 3, 4} {
 		r.do(i, deleteShard(first))
-		r.shard(i, first.Generation, "the removal", func(p *dnpb.ShardReport) bool { return p == nil })
+		r.shard(i, first.Epoch, "the removal", func(p *dnpb.ShardReport) bool { return p == nil })
 	}
 	r.check(2, blocks)
-	if p := r.shard(2, second.Generation, "the new shard", hasBlocks(len(blocks))); p.LiveBytes != p.EncodedBytes {
+	if p := r.shard(2, second.Epoch, "the new shard", hasBlocks(len(blocks))); p.LiveBytes != p.EncodedBytes {
 		t.Errorf("deleted blocks were encoded again: %v", p)
 	}
 
@@ -218,19 +218,19 @@ func TestBlocksOfARestoredOM(t *testing.T) {
 	blocks, e := r.encoded(2, 0, 1, 2)
 	r.om.free(7)
 	r.do(0, deleteBlock(7))
-	r.shard(0, e.Generation, "the deletion", hasBlocks(len(blocks)-1))
+	r.shard(0, e.Epoch, "the deletion", hasBlocks(len(blocks)-1))
 
 	r.om.know(7, blocks[7])
 	r.om.know(8, []byte("deleted before the encoding"))
 	r.om.mu.Lock()
 	r.om.restarted = r.dn[0].ID()
 	r.om.mu.Unlock()
-	r.shard(0, e.Generation, "the lacking block", func(p *dnpb.ShardReport) bool { return slices.Equal(p.Lacking, []uint64{8}) })
+	r.shard(0, e.Epoch, "the lacking block", func(p *dnpb.ShardReport) bool { return slices.Equal(p.Lacking, []uint64{8}) })
 	r.check(0, blocks)
 
 	r.om.free(8)
 	r.do(0, deleteBlock(8))
-	r.shard(0, e.Generation, "its deletion", func(p *dnpb.ShardReport) bool { return len(p.Lacking) == 0 })
+	r.shard(0, e.Epoch, "its deletion", func(p *dnpb.ShardReport) bool { return len(p.Lacking) == 0 })
 }
 
 func TestEncodingIsRefused(t *testing.T) {
@@ -303,7 +303,7 @@ func TestScrubberFindsDamagedParity(t *testing.T) {
 	flipByte(t, r.shardFiles(2)[0], 500_000)
 	r.cfg[2].ScrubInterval = 20 * time.Millisecond
 	r.start(2)
-	r.shard(2, e.Generation, "the damage", (*dnpb.ShardReport).GetDamaged)
+	r.shard(2, e.Epoch, "the damage", (*dnpb.ShardReport).GetDamaged)
 	for page, want := range map[string]string{"/": `"bad">DAMAGED<`, "/metrics": `ozone_datanode_shards{state="DAMAGED"} 1`} {
 		resp, err := http.Get("http://" + r.dn[2].HTTPAddr() + page)
 		if err != nil {
@@ -315,7 +315,7 @@ func TestScrubberFindsDamagedParity(t *testing.T) {
 		}
 	}
 	r.do(2, r.rebuildOrder(e, 2, 0, 1, -1))
-	r.shard(2, e.Generation, "the repair", func(p *dnpb.ShardReport) bool { return !p.Damaged })
+	r.shard(2, e.Epoch, "the repair", func(p *dnpb.ShardReport) bool { return !p.Damaged })
 }
 
 func TestTooManyShardsAreLost(t *testing.T) {
@@ -393,7 +393,7 @@ func TestShardsInSecureMode(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(got), err)
 	}
 
-	peer, shard := r.pool.At(r.dn[1].RPCAddr()), &dnpb.ShardID{Container: 1, Generation: e.Generation, Number: 1}
+	peer, shard := r.pool.At(r.dn[1].RPCAddr()), &dnpb.ShardID{Container: 1, Epoch: e.Epoch, Number: 1}
 	for name, token := range map[string][]byte{
 		"none": nil, "to read a block": read.Token, "to write a block": om.Write(id, 1<<20, "u", valid),
 		"for another container": om.Read(&commonpb.BlockID{Container: 2}, "u", valid),

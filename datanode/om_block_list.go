@@ -131,5 +131,5 @@ func (s *Server) inReplicaSet(c *ompb.ContainerInfo) bool {
 
 // isMember reports whether sh is one of the shards of which the container consists.
 func (s *Server) isMember(c *ompb.ContainerInfo, sh *store.Shard) bool {
-	return c.GetEncoding().GetGeneration() == sh.Generation() && slices.Index(c.GetNodes(), s.ID()) == sh.Number()
+	return c.GetEncoding().GetEpoch() == sh.Epoch() && slices.Index(c.GetNodes(), s.ID()) == sh.Number()
 }

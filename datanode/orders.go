@@ -38,8 +38,8 @@ type orders struct {
 	lastCopy time.Time
 }
 
-// subject is what an order is about: the shards of one generation of a container, or its replica (generation 0).
-type subject struct{ container, generation uint64 }
+// subject is what an order is about: the shards of one epoch of a container, or its replica (epoch 0).
+type subject struct{ container, epoch uint64 }
 
 func newOrders(s *Server) *orders {
 	return &orders{
@@ -70,7 +70,7 @@ func (o *orders) add(list []*dnpb.Order, from *link) {
 			queue, repaired = o.copies, subject{container: what.ReconcileContainer.GetContainer()}
 		case *dnpb.Order_RebuildShard:
 			r := what.RebuildShard
-			queue, repaired = o.rebuilds, subject{r.GetContainer(), r.GetEncoding().GetGeneration()}
+			queue, repaired = o.rebuilds, subject{r.GetContainer(), r.GetEncoding().GetEpoch()}
 		case *dnpb.Order_EncodeContainer:
 			queue = o.encodings
 		}

@@ -28,7 +28,7 @@ const (
 )
 
 // readBlock answers a read from a replica, from a shard, or with the help of other datanodes. During a
-// conversion a datanode can have a replica and shards of several generations. A block is the same in all.
+// conversion a datanode can have a replica and shards of several epochs. A block is the same in all.
 func (s *Server) readBlock(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (store.Response, error) {
 	r, err := s.set.Read(ctx, req, mem)
 	if err == nil || ctx.Err() != nil || errors.Is(err, ozerr.InProgress) {
@@ -117,7 +117,7 @@ func (s *Server) locate(ctx context.Context, id uint64) (location, error) {
 func (s *Server) streamOf(page *ompb.ContainerBlocks, patience erasure.Patience) (*store.Shard, erasure.Stream, error) {
 	c := page.GetContainer()
 	for _, sh := range s.set.Shards(c.GetId()) {
-		if sh.Generation() == c.GetEncoding().GetGeneration() && sh.ShardLen() > 0 {
+		if sh.Epoch() == c.GetEncoding().GetEpoch() && sh.ShardLen() > 0 {
 			g, err := s.coder.Group(c.GetId(), c.GetEncoding(), holders(page))
 			return sh, erasure.Stream{Group: g, ShardLen: sh.ShardLen(), Patience: patience}, err
 		}

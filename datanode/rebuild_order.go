@@ -15,9 +15,9 @@ import (
 // rebuildShard carries out a RebuildShard order.
 func (o *orders) rebuildShard(ctx context.Context, what *dnpb.RebuildShard) error {
 	id := &dnpb.ShardID{
-		Container: what.GetContainer(), Generation: what.GetEncoding().GetGeneration(), Number: what.GetShard(),
+		Container: what.GetContainer(), Epoch: what.GetEncoding().GetEpoch(), Number: what.GetShard(),
 	}
-	release, err := o.claim(subject{id.Container, id.Generation})
+	release, err := o.claim(subject{id.Container, id.Epoch})
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ type leader struct {
 	encoding *commonpb.Encoding
 	holders  []*commonpb.Node // nodes, with their addresses
 	keys     []*dnpb.TokenKey
-	shards   map[string]map[uint64]*dnpb.ShardReport // by node and generation
+	shards   map[string]map[uint64]*dnpb.ShardReport // by node and epoch
 
 	orders map[uint64]*dnpb.Order
 	failed map[uint64]*dnpb.OrderFailure
@@ -139,7 +139,7 @@ func (f *forNode) Heartbeat(_ context.Context, hb *dnpb.Heartbeat) (*dnpb.Heartb
 		f.shards[hb.Node.Id] = map[uint64]*dnpb.ShardReport{}
 	}
 	for _, p := range hb.Shards {
-		f.shards[hb.Node.Id][p.Encoding.Generation] = p
+		f.shards[hb.Node.Id][p.Encoding.Epoch] = p
 	}
 	for _, c := range hb.Containers {
 		if c.Id == 1 {

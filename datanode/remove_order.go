@@ -30,15 +30,15 @@ func (o *orders) remove(ctx context.Context, order, id uint64) error {
 }
 
 // removeShard carries out a DeleteShard order, unless the shard is needed. It takes the same care as remove. Of
-// several shards of the generation, it removes those that are not needed.
+// several shards of the epoch, it removes those that are not needed.
 func (o *orders) removeShard(ctx context.Context, order uint64, what *dnpb.DeleteShard) error {
-	id, generation := what.GetContainer(), what.GetGeneration()
+	id, epoch := what.GetContainer(), what.GetEpoch()
 	shards := slices.DeleteFunc(slices.Clone(o.s.set.Shards(id)),
-		func(sh *store.Shard) bool { return sh.Generation() != generation })
+		func(sh *store.Shard) bool { return sh.Epoch() != epoch })
 	if len(shards) == 0 {
 		return nil
 	}
-	if order < generation {
+	if order < epoch {
 		return ozerr.New(ozerr.InvalidRequest, "the shard of container %d is not removed: it is newer than the order",
 			id)
 	}
@@ -55,7 +55,7 @@ func (o *orders) removeShard(ctx context.Context, order uint64, what *dnpb.Delet
 	if len(shards) == 0 {
 		return ozerr.New(ozerr.InvalidRequest, "the shard of container %d is not removed: it is in use", id)
 	}
-	return o.unlessStale(order, subject{id, generation}, func() (err error) {
+	return o.unlessStale(order, subject{id, epoch}, func() (err error) {
 		for _, sh := range shards {
 			err = errors.Join(err, sh.Remove(ctx))
 		}

@@ -44,7 +44,7 @@ func encodedServer(t *testing.T) (*Server, []*fakeNode, *clock, *ompb.ContainerI
 		}
 		return order != nil
 	})
-	e := &commonpb.Encoding{Generation: order.Encoding.Generation, Data: order.Encoding.Data, Parity: order.Encoding.Parity,
+	e := &commonpb.Encoding{Epoch: order.Encoding.Epoch, Data: order.Encoding.Data, Parity: order.Encoding.Parity,
 		FirstBlocks: []uint64{blocks[0].Id.Local, blocks[2].Id.Local}, ContinuedBlocks: []uint64{0, blocks[1].Id.Local}}
 	for i, n := range order.Nodes {
 		nodeNamed(all, n.Id).beat.Shards = []*dnpb.ShardReport{

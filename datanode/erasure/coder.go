@@ -77,11 +77,11 @@ func NewCoder(cluster Cluster) *Coder {
 
 // Group is the shards of one encoding of a container. It is safe for concurrent use.
 type Group struct {
-	coder                 *Coder
-	code                  reedsolomon.Encoder
-	container, generation uint64
-	data, parity          int
-	nodes                 []*commonpb.Node
+	coder            *Coder
+	code             reedsolomon.Encoder
+	container, epoch uint64
+	data, parity     int
+	nodes            []*commonpb.Node
 }
 
 // Group returns the shards of a container. nodes[i] holds shard i; its id is empty if unknown. The error is
@@ -102,7 +102,7 @@ func (c *Coder) Group(container uint64, e *commonpb.Encoding, nodes []*commonpb.
 		c.codes[[2]int{k, m}] = code
 	}
 	return &Group{
-		coder: c, code: code, container: container, generation: e.GetGeneration(), data: k, parity: m, nodes: nodes,
+		coder: c, code: code, container: container, epoch: e.GetEpoch(), data: k, parity: m, nodes: nodes,
 	}, nil
 }
 
@@ -138,7 +138,7 @@ func (g *Group) Served() (sum uint64) {
 }
 
 func (g *Group) shardID(number int) *dnpb.ShardID {
-	return &dnpb.ShardID{Container: g.container, Generation: g.generation, Number: uint32(number)}
+	return &dnpb.ShardID{Container: g.container, Epoch: g.epoch, Number: uint32(number)}
 }
 
 // readShard fills buf with bytes of the file of a shard.

@@ -22,12 +22,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// work writes shard 0 of a generation on node 0.
+// work writes shard 0 of an epoch on node 0.
 type work struct {
-	name       string
-	generation uint64
-	prepare    func(c *cluster)
-	run        func(c *cluster) error
+	name    string
+	epoch   uint64
+	prepare func(c *cluster)
+	run     func(c *cluster) error
 }
 
 func works() []work {
@@ -56,17 +56,17 @@ func (w work) result(t *testing.T) []byte {
 func (w work) checkStart(t *testing.T, disk *vfstest.Mem, before, want []byte, done bool) {
 	t.Helper()
 	n := openNode(t, disk)
-	got := n.content(w.generation, 0)
-	if w.generation > 1 && !bytes.Equal(n.content(1, 0), before) {
-		t.Fatal("the old generation has changed")
+	got := n.content(w.epoch, 0)
+	if w.epoch > 1 && !bytes.Equal(n.content(1, 0), before) {
+		t.Fatal("the old epoch has changed")
 	}
-	if w.generation > 1 {
+	if w.epoch > 1 {
 		before = nil
 	}
 	if !bytes.Equal(got, want) && (done || !bytes.Equal(got, before)) {
 		t.Fatalf("a shard of %d bytes is neither the old nor the new one; done: %t", len(got), done)
 	}
-	p := n.set.Shard(&dnpb.ShardID{Container: 1, Generation: w.generation})
+	p := n.set.Shard(&dnpb.ShardID{Container: 1, Epoch: w.epoch})
 	if bytes.Equal(got, want) && p.Verify(ctx, unthrottled) != nil {
 		t.Fatalf("the new shard is damaged: %v", p.Verify(ctx, unthrottled))
 	}
@@ -154,18 +154,18 @@ func (w work) failAt(t *testing.T, nth int64, errno error, want []byte) (reached
 	}
 	if err != nil && errors.Is(errno, syscall.ENOSPC) { // the disk stays in use
 		if w.name == "encode" || w.name == "encode again" {
-			c.removeAll(w.generation)
+			c.removeAll(w.epoch)
 		}
-		if err := w.run(c); err != nil || !bytes.Equal(n.content(w.generation, 0), want) {
+		if err := w.run(c); err != nil || !bytes.Equal(n.content(w.epoch, 0), want) {
 			t.Fatalf("after operation %d has failed: %v", nth, err)
 		}
 	}
 	return count.Load() >= nth, err != nil
 }
 
-func (c *cluster) removeAll(generation uint64) {
+func (c *cluster) removeAll(epoch uint64) {
 	for i := range c.nodes {
-		if p := c.shard(generation, i); p != nil {
+		if p := c.shard(epoch, i); p != nil {
 			if err := p.Remove(ctx); err != nil {
 				c.t.Fatal(err)
 			}

@@ -23,7 +23,7 @@ type Throttle func(ctx context.Context, n int) error
 func (g *Group) Encode(ctx context.Context, blocks []Block, open func() Source, throttle Throttle) error {
 	stream := newLayout(blocks)
 	h := shardfile.Header{
-		Container: g.container, Generation: g.generation, Written: uint64(time.Now().UnixMilli()),
+		Container: g.container, Epoch: g.epoch, Written: uint64(time.Now().UnixMilli()),
 		Data: g.data, Parity: g.parity, ShardLen: shardfile.ShardLen(stream.length, g.data),
 	}
 	e := &encoding{Group: g, sums: make([][]uint32, len(g.nodes))}

@@ -124,7 +124,7 @@ func TestEncodingAgainReadsSmallBlocksTogether(t *testing.T) {
 func TestAbandonedShardIsRemoved(t *testing.T) {
 	n, data := newCluster(t, 1, 0).nodes[0], []byte("shard")
 	write := func(off uint64) error {
-		req := &dnpb.WriteShardRequest{Shard: &dnpb.ShardID{Container: 1, Generation: 1}, Offset: off, Crc32C: crc32c.Sum(data)}
+		req := &dnpb.WriteShardRequest{Shard: &dnpb.ShardID{Container: 1, Epoch: 1}, Offset: off, Crc32C: crc32c.Sum(data)}
 		return n.WriteShard(ctx, req, data)
 	}
 	if err := errors.Join(write(shardfile.HeaderSize), n.set.Maintain(ctx, time.Now())); err != nil || len(n.files()) != 1 {

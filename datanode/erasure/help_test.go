@@ -102,20 +102,20 @@ func (n *node) files() []string {
 	return names
 }
 
-func shardName(generation uint64, number int) string {
-	return fmt.Sprintf("/d/encoded/%016x-%016x-%02d.shard", 1, generation, number)
+func shardName(epoch uint64, number int) string {
+	return fmt.Sprintf("/d/encoded/%016x-%016x-%02d.shard", 1, epoch, number)
 }
 
 // content returns the file of a shard without its header, which has the time; nil if there is none.
-func (n *node) content(generation uint64, number int) []byte {
-	b, _ := vfs.ReadFile(n.mem, shardName(generation, number), 1<<30)
+func (n *node) content(epoch uint64, number int) []byte {
+	b, _ := vfs.ReadFile(n.mem, shardName(epoch, number), 1<<30)
 	return b[min(len(b), shardfile.HeaderSize):]
 }
 
 // flip changes a byte of a shard.
-func (n *node) flip(t testing.TB, generation uint64, number int, off uint64) {
+func (n *node) flip(t testing.TB, epoch uint64, number int, off uint64) {
 	t.Helper()
-	f, err := n.mem.OpenWrite(shardName(generation, number))
+	f, err := n.mem.OpenWrite(shardName(epoch, number))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,13 +159,13 @@ func (c *cluster) Peer(n *commonpb.Node) (erasure.Peer, error) {
 	return c.nodes[i], err
 }
 
-// group returns the shards of a generation, as a datanode sees them that has not read any.
-func (c *cluster) group(generation uint64) *erasure.Group {
+// group returns the shards of an epoch, as a datanode sees them that has not read any.
+func (c *cluster) group(epoch uint64) *erasure.Group {
 	var nodes []*commonpb.Node
 	for i := range c.nodes {
 		nodes = append(nodes, &commonpb.Node{Id: strconv.Itoa(i)})
 	}
-	e := &commonpb.Encoding{Generation: generation, Data: uint32(c.data), Parity: uint32(len(nodes) - c.data)}
+	e := &commonpb.Encoding{Epoch: epoch, Data: uint32(c.data), Parity: uint32(len(nodes) - c.data)}
 	g, err := erasure.NewCoder(c).Group(1, e, nodes)
 	if err != nil {
 		c.t.Fatal(err)
@@ -179,11 +179,11 @@ func (c *cluster) replica(_ context.Context, local, off uint64, buf []byte) ([]u
 	return crc32c.Units(nil, c.bytes[local], unit), nil
 }
 
-func (c *cluster) encodeFrom(generation uint64, source erasure.Source) error {
-	return c.group(generation).Encode(ctx, c.blocks, func() erasure.Source { return source }, unthrottled)
+func (c *cluster) encodeFrom(epoch uint64, source erasure.Source) error {
+	return c.group(epoch).Encode(ctx, c.blocks, func() erasure.Source { return source }, unthrottled)
 }
 
-// encode encodes the blocks as generation 1.
+// encode encodes the blocks as epoch 1.
 func (c *cluster) encode() *cluster {
 	c.t.Helper()
 	if err := c.encodeFrom(1, c.replica); err != nil {
@@ -192,10 +192,10 @@ func (c *cluster) encode() *cluster {
 	return c
 }
 
-// encodeAgain writes a generation from the shards of generation 1, with the index of one node.
-func (c *cluster) encodeAgain(generation uint64, on int) error {
+// encodeAgain writes an epoch from the shards of epoch 1, with the index of one node.
+func (c *cluster) encodeAgain(epoch uint64, on int) error {
 	p := c.shard(1, on)
-	return c.group(generation).Encode(ctx, c.blocks, func() erasure.Source {
+	return c.group(epoch).Encode(ctx, c.blocks, func() erasure.Source {
 		stream := &erasure.ReadAhead{Stream: c.stream(1, on)}
 		return func(ctx context.Context, local, off uint64, buf []byte) ([]uint32, error) {
 			r, err := p.Gather(ctx, request(local, off, len(buf)), buf, stream)
@@ -204,12 +204,12 @@ func (c *cluster) encodeAgain(generation uint64, on int) error {
 	}, unthrottled)
 }
 
-func (c *cluster) shard(generation uint64, number int) *store.Shard {
-	return c.nodes[number].set.Shard(&dnpb.ShardID{Container: 1, Generation: generation, Number: uint32(number)})
+func (c *cluster) shard(epoch uint64, number int) *store.Shard {
+	return c.nodes[number].set.Shard(&dnpb.ShardID{Container: 1, Epoch: epoch, Number: uint32(number)})
 }
 
-func (c *cluster) stream(generation uint64, on int) erasure.Stream {
-	return erasure.Stream{Group: c.group(generation), ShardLen: c.shard(generation, on).ShardLen(), Patience: erasure.Patience(time.Hour)}
+func (c *cluster) stream(epoch uint64, on int) erasure.Stream {
+	return erasure.Stream{Group: c.group(epoch), ShardLen: c.shard(epoch, on).ShardLen(), Patience: erasure.Patience(time.Hour)}
 }
 
 func request(local, off uint64, n int) *dnpb.ReadRequest {
@@ -217,8 +217,8 @@ func request(local, off uint64, n int) *dnpb.ReadRequest {
 }
 
 // read reads a block with the index of one node, and compares it.
-func (c *cluster) read(generation uint64, on int, stream store.Stream, local uint64) error {
-	r, err := c.shard(generation, on).Gather(ctx, request(local, 0, len(c.bytes[local])), nil, stream)
+func (c *cluster) read(epoch uint64, on int, stream store.Stream, local uint64) error {
+	r, err := c.shard(epoch, on).Gather(ctx, request(local, 0, len(c.bytes[local])), nil, stream)
 	if err != nil {
 		return err
 	}
@@ -230,11 +230,11 @@ func (c *cluster) read(generation uint64, on int, stream store.Stream, local uin
 }
 
 // check reads all blocks with the index of one node.
-func (c *cluster) check(generation uint64, on int) {
+func (c *cluster) check(epoch uint64, on int) {
 	c.t.Helper()
-	stream := c.stream(generation, on)
+	stream := c.stream(epoch, on)
 	for local := range c.bytes {
-		if err := c.read(generation, on, stream, local); err != nil {
+		if err := c.read(epoch, on, stream, local); err != nil {
 			c.t.Fatalf("block %d on node %d: %v", local, on, err)
 		}
 	}

@@ -160,9 +160,9 @@ func TestDamageAnywhere(t *testing.T) {
 	}
 }
 
-func (c *cluster) header(generation uint64, number int) shardfile.Header {
+func (c *cluster) header(epoch uint64, number int) shardfile.Header {
 	page := make([]byte, shardfile.HeaderSize)
-	f, err := c.nodes[number].mem.Open(shardName(generation, number))
+	f, err := c.nodes[number].mem.Open(shardName(epoch, number))
 	if err == nil {
 		_, err = f.ReadAt(page, 0)
 	}

@@ -123,7 +123,7 @@ func (g *Group) readMetadata(ctx context.Context, from, number int) (m metadata,
 	if err != nil {
 		return m, err
 	}
-	if h.Container != g.container || h.Generation != g.generation || h.Data != g.data || h.Parity != g.parity {
+	if h.Container != g.container || h.Epoch != g.epoch || h.Data != g.data || h.Parity != g.parity {
 		return m, fmt.Errorf("shard %d belongs to another encoding", from)
 	}
 	h.Number = number

@@ -79,7 +79,7 @@ func (sh *Shard) Report() *dnpb.ShardReport {
 	return &dnpb.ShardReport{
 		Container: sh.id.container, Shard: sh.id.number, DiskBytes: sh.size, Damaged: damaged,
 		Encoding: &commonpb.Encoding{
-			Generation: sh.id.generation, Data: uint32(sh.header.Data), Parity: uint32(sh.header.Parity),
+			Epoch: sh.id.epoch, Data: uint32(sh.header.Data), Parity: uint32(sh.header.Parity),
 			FirstBlocks: sh.first, ContinuedBlocks: sh.continued,
 		},
 		LiveBytes: sh.live, Blocks: sh.blocks, EncodedBytes: sh.total, Content: sh.digest,

@@ -70,8 +70,8 @@ func (s *Set) newShard(id shardKey, d *disk, f vfs.File, size uint64, h shardfil
 // Container returns the id of the shard's container.
 func (sh *Shard) Container() uint64 { return sh.id.container }
 
-// Generation returns the generation of the encoding, see commonpb.Encoding.
-func (sh *Shard) Generation() uint64 { return sh.id.generation }
+// Epoch returns the epoch of the encoding, see commonpb.Encoding.
+func (sh *Shard) Epoch() uint64 { return sh.id.epoch }
 
 // Number returns which shard of the encoding this is.
 func (sh *Shard) Number() int { return int(sh.id.number) }

@@ -20,33 +20,33 @@ import (
 
 // shardKey names a shard.
 type shardKey struct {
-	container, generation uint64
-	number                uint32
+	container, epoch uint64
+	number           uint32
 }
 
 func keyOf(id *dnpb.ShardID) shardKey {
-	return shardKey{id.GetContainer(), id.GetGeneration(), id.GetNumber()}
+	return shardKey{id.GetContainer(), id.GetEpoch(), id.GetNumber()}
 }
 
 func (k shardKey) String() string {
-	return fmt.Sprintf("shard %d of container %d (generation %d)", k.number, k.container, k.generation)
+	return fmt.Sprintf("shard %d of container %d (epoch %d)", k.number, k.container, k.epoch)
 }
 
 // matches reports whether h is the header of this shard.
 func (k shardKey) matches(h shardfile.Header) bool {
-	return k == shardKey{h.Container, h.Generation, uint32(h.Number)}
+	return k == shardKey{h.Container, h.Epoch, uint32(h.Number)}
 }
 
 const shardNameFormat = "%016x-%016x-%02d%s"
 
 // path returns the path of the shard's file, whose suffix is ".shard", or ".new" while it is written.
 func (k shardKey) path(d *disk, suffix string) string {
-	return path.Join(d.encodedDir(), fmt.Sprintf(shardNameFormat, k.container, k.generation, k.number, suffix))
+	return path.Join(d.encodedDir(), fmt.Sprintf(shardNameFormat, k.container, k.epoch, k.number, suffix))
 }
 
 func (d *disk) encodedDir() string { return path.Join(d.Dir, "encoded") }
 
-// Shards returns the shards of a container, those of the latest generation first. The caller must not change
+// Shards returns the shards of a container, those of the latest epoch first. The caller must not change
 // the list.
 func (s *Set) Shards(container uint64) []*Shard {
 	s.mu.RLock()
@@ -84,7 +84,7 @@ func (s *Set) setShard(id shardKey, sh *Shard) {
 		sh.disk.kept.Store(max(sh.disk.kept.Load(), sh.size))
 		sh.markChanged()
 	}
-	slices.SortFunc(list, func(a, b *Shard) int { return cmp.Compare(b.id.generation, a.id.generation) })
+	slices.SortFunc(list, func(a, b *Shard) int { return cmp.Compare(b.id.epoch, a.id.epoch) })
 	if s.shards[id.container] = list; len(list) == 0 {
 		delete(s.shards, id.container)
 	}
@@ -119,7 +119,7 @@ func (s *Set) openShards(d *disk) error {
 	for _, name := range names {
 		var id shardKey
 		var suffix string
-		_, err := fmt.Sscanf(name, shardNameFormat, &id.container, &id.generation, &id.number, &suffix)
+		_, err := fmt.Sscanf(name, shardNameFormat, &id.container, &id.epoch, &id.number, &suffix)
 		switch {
 		case err != nil || path.Base(id.path(d, suffix)) != name: // not a file of a shard
 		case suffix == ".new":

@@ -20,7 +20,7 @@ func (s *storage) lookAtShards(ctx context.Context, out *copies, c *ompb.Contain
 	left := s.files(fmt.Sprintf("containers/%016x.log", c.Id))
 	left = append(left, s.files(fmt.Sprintf("encoded/%016x-*", c.Id))...)
 	for number, id := range c.Nodes {
-		files := s.files(fmt.Sprintf("encoded/%016x-%016x-%02d.shard", c.Id, c.Encoding.Generation, number))
+		files := s.files(fmt.Sprintf("encoded/%016x-%016x-%02d.shard", c.Id, c.Encoding.Epoch, number))
 		if len(files) == 0 || nodes[id] == nil {
 			out.missing = append(out.missing, fmt.Sprintf("shard %d of container %d on %s", number, c.Id, id))
 			continue

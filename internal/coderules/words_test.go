@@ -73,6 +73,8 @@ var phrases = []phrase{
 		// "To answer" is the verb.
 		regexp.MustCompile(`(?m)[rR]epl(y\b|ies)|[a-z]Answers?\b|\banswers? (:?=|struct)|` +
 			`//.*\b([Aa]n|[Tt]he|its|their|in|no|first|stored) answers?\b`), "a response"},
+	{[]string{"datanode", "om/repair", "om/fleet"}, regexp.MustCompile(`(?i)generation`),
+		"an epoch; versions have generations"},
 	{[]string{"om"}, regexp.MustCompile(`\brepl\b|(?i)replicator`), "the repair.Manager"},
 	{[]string{"datanode"}, regexp.MustCompile(`type Leader interface`), "client.Submitter"},
 	{[]string{"datanode", "om/repair", "om/fleet", "client/dnclient"}, regexp.MustCompile(`(\bpart|Part)s?([^a-z]|$)`),

@@ -53,7 +53,7 @@ func (o *Orders) GiveOrFail(ctx context.Context, nodeID string, msg *dnpb.Order,
 	}
 	msg.Id = id
 	if e := msg.GetEncodeContainer(); e != nil {
-		e.Encoding.Generation = id
+		e.Encoding.Epoch = id
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -31,9 +31,9 @@ func (m *Manager) doShards(ctx context.Context, now time.Time, s *step) error {
 			Container: s.container, Encoding: s.Encoding, Shard: uint32(s.Shard), Nodes: s.holders}}
 	default:
 		failpoint.Hit("om/before-delete-shard")
-		log.Info().Uint64("generation", s.Encoding.Generation).Msg("ordered the deletion of a surplus shard")
+		log.Info().Uint64("epoch", s.Encoding.Epoch).Msg("ordered the deletion of a surplus shard")
 		order.What = &dnpb.Order_DeleteShard{DeleteShard: &dnpb.DeleteShard{
-			Container: s.container, Generation: s.Encoding.Generation}}
+			Container: s.container, Epoch: s.Encoding.Epoch}}
 	}
 	return m.running.order(ctx, now, s, order)
 }
@@ -53,7 +53,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	}
 	failpoint.Hit("om/after-switch")
 	m.log.Info().Uint64("container", s.container).Stringer("scheme", ompb.SchemeOf(s.Encoding)).
-		Uint64("generation", s.Encoding.GetGeneration()).Strs("nodes", s.Nodes).Msg("container switched")
+		Uint64("epoch", s.Encoding.GetEpoch()).Strs("nodes", s.Nodes).Msg("container switched")
 	// All new members have to delete freed blocks, also those that have deleted them from what they had before.
 	m.replicasChanged(s.container, s.Nodes, slices.DeleteFunc(slices.Clone(s.before), func(id string) bool {
 		return slices.Contains(s.Nodes, id)
@@ -71,7 +71,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 func (m *Manager) shardArrived(ctx context.Context, p replicaKey, t *task) error {
 	shards := m.view.Shards(p.container)
 	i := slices.IndexFunc(shards, func(x fleet.Shard) bool {
-		return x.Node == p.node && x.Report.Encoding.GetGeneration() == t.Encoding.Generation
+		return x.Node == p.node && x.Report.Encoding.GetEpoch() == t.Encoding.Epoch
 	})
 	if i < 0 {
 		return nil // either the shard is reported soon, or the task expires
@@ -82,7 +82,7 @@ func (m *Manager) shardArrived(ctx context.Context, p replicaKey, t *task) error
 	}
 	good := !shards[i].Report.Damaged && int(shards[i].Report.Shard) == t.Shard &&
 		m.nodes.State(p.node) == ompb.InService
-	if good && info.GetEncoding().GetGeneration() == t.Encoding.Generation && info.Nodes[t.Shard] == t.Replaces &&
+	if good && info.GetEncoding().GetEpoch() == t.Encoding.Epoch && info.Nodes[t.Shard] == t.Replaces &&
 		!slices.Contains(info.Nodes, p.node) {
 		s := &step{container: p.container, before: info.Nodes}
 		s.Encoding, s.Nodes = info.Encoding, slices.Clone(info.Nodes)

@@ -211,7 +211,7 @@ func (c *cluster) margin(id uint64) int {
 	}
 	for i, node := range info.Nodes {
 		d := c.disk(node)
-		if p := d.shards[shardKey{id, info.Encoding.GetGeneration()}]; p != nil && p.number == i && !p.damaged {
+		if p := d.shards[shardKey{id, info.Encoding.GetEpoch()}]; p != nil && p.number == i && !p.damaged {
 			good++
 		}
 		if r := d.replicas[id]; info.Encoding == nil && r != nil && c.listed[id]&^r.blocks == 0 {
@@ -296,7 +296,7 @@ func (c *cluster) tidy(id uint64, scheme string) bool {
 			return false
 		}
 		for key := range d.shards {
-			if key.container == id && (!member || key.generation != info.Encoding.GetGeneration() || c.listed[id] == 0) {
+			if key.container == id && (!member || key.epoch != info.Encoding.GetEpoch() || c.listed[id] == 0) {
 				return false
 			}
 		}

@@ -30,7 +30,7 @@ type disk struct {
 
 type replica struct{ blocks, quarantined blockSet }
 
-type shardKey struct{ container, generation uint64 }
+type shardKey struct{ container, epoch uint64 }
 
 type shard struct {
 	encoding *commonpb.Encoding
@@ -139,18 +139,18 @@ func (d *disk) carryOut(o *dnpb.Order) ozerr.Code {
 		id := what.DeleteContainer.Container
 		return d.remove(o.Id, shardKey{id, 0}, func() { delete(d.replicas, id) })
 	case *dnpb.Order_DeleteShard:
-		key := shardKey{what.DeleteShard.Container, what.DeleteShard.Generation}
+		key := shardKey{what.DeleteShard.Container, what.DeleteShard.Epoch}
 		return d.remove(o.Id, key, func() { delete(d.shards, key) })
 	}
 	d.c.Fatalf("order %v", o)
 	return ""
 }
 
-// remove deletes a shard, or with generation 0 a replica. The container must stay readable.
+// remove deletes a shard, or with epoch 0 a replica. The container must stay readable.
 func (d *disk) remove(order uint64, key shardKey, remove func()) ozerr.Code {
 	info := d.c.log[key.container]
 	i := slices.Index(info.Nodes, d.node.Id)
-	member := i >= 0 && info.Encoding.GetGeneration() == key.generation && (d.shards[key] == nil || d.shards[key].number == i)
+	member := i >= 0 && info.Encoding.GetEpoch() == key.epoch && (d.shards[key] == nil || d.shards[key].number == i)
 	if member || order < d.written[key.container] {
 		return ozerr.InvalidRequest
 	}
@@ -171,7 +171,7 @@ func (d *disk) read(id uint64, e *commonpb.Encoding, nodes []*commonpb.Node) (bl
 		if r := from.replicas[id]; e == nil && r != nil {
 			blocks |= r.blocks
 		}
-		if p := from.shards[shardKey{id, e.GetGeneration()}]; p != nil && (!p.damaged || p.bad != 0) && from.level > 0 {
+		if p := from.shards[shardKey{id, e.GetEpoch()}]; p != nil && (!p.damaged || p.bad != 0) && from.level > 0 {
 			good[p.number] |= p.blocks &^ p.bad
 		}
 	}
@@ -239,7 +239,7 @@ func (d *disk) encode(o *dnpb.EncodeContainer) ozerr.Code {
 
 // layOut returns the encoding with the places of blocks.
 func layOut(e *commonpb.Encoding, blocks blockSet) *commonpb.Encoding {
-	out := &commonpb.Encoding{Generation: e.Generation, Data: e.Data, Parity: e.Parity}
+	out := &commonpb.Encoding{Epoch: e.Epoch, Data: e.Data, Parity: e.Parity}
 	locals := append(blocks.locals(), 1<<64-1)
 	for i, k, n := 0, ompb.SchemeOf(e).Data, len(locals)-1; i < k; i++ {
 		out.FirstBlocks = append(out.FirstBlocks, locals[(i*n+k-1)/k])
@@ -251,13 +251,13 @@ func layOut(e *commonpb.Encoding, blocks blockSet) *commonpb.Encoding {
 }
 
 func (d *disk) store(container uint64, p *shard) {
-	if d.shards[shardKey{container, p.encoding.Generation}] = p; d.used() > d.capacity {
+	if d.shards[shardKey{container, p.encoding.Epoch}] = p; d.used() > d.capacity {
 		d.c.Fatalf("%s is overfull", d.node.Id)
 	}
 }
 
 func (d *disk) rebuild(o *dnpb.RebuildShard) ozerr.Code {
-	own := d.shards[shardKey{o.Container, o.Encoding.Generation}]
+	own := d.shards[shardKey{o.Container, o.Encoding.Epoch}]
 	blocks := d.read(o.Container, o.Encoding, o.Nodes)
 	switch {
 	case d.unlucky() || d.level == 0 || (own != nil && own.number != int(o.Shard)):
@@ -272,7 +272,7 @@ func (d *disk) rebuild(o *dnpb.RebuildShard) ozerr.Code {
 // rotten returns the blocks for which some damaged shard of an encoding is of no use.
 func (c *cluster) rotten(id uint64, e *commonpb.Encoding) (bad blockSet) {
 	for _, d := range c.disks {
-		if p := d.shards[shardKey{id, e.Generation}]; p != nil {
+		if p := d.shards[shardKey{id, e.Epoch}]; p != nil {
 			bad |= p.bad
 		}
 	}

@@ -108,7 +108,7 @@ func TestABadSectorAfterTheLossOfAllSpareShards(t *testing.T) {
 		away := c.member(1, 0)
 		away.power(false)
 		c.member(1, 2).power(false)
-		p := c.member(1, 1).shards[shardKey{1, c.log[1].Encoding.Generation}]
+		p := c.member(1, 1).shards[shardKey{1, c.log[1].Encoding.Epoch}]
 		p.damaged, p.bad = true, 1<<8
 		c.pass(10 * time.Minute)
 		c.addDisk("a")

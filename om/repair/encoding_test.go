@@ -176,7 +176,7 @@ func TestASmallContainerWithOneReplicaGetsThree(t *testing.T) {
 func TestEveryCombinationOfLostShards(t *testing.T) {
 	faults := map[string]func(*disk){
 		"dead": func(d *disk) { d.power(false) }, "wiped": (*disk).wipe, "rolled back": func(d *disk) { d.level = 0 },
-		"damaged": func(d *disk) { d.shards[shardKey{1, d.c.log[1].Encoding.Generation}].damaged = true },
+		"damaged": func(d *disk) { d.shards[shardKey{1, d.c.log[1].Encoding.Epoch}].damaged = true },
 	}
 	for name, fault := range faults {
 		for lost := range uint(1 << 6) {

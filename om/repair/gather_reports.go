@@ -148,7 +148,7 @@ func (s *survey) addShards(c *evaluation.Container) {
 		}
 	}
 	for _, p := range s.view.Shards(c.Info.Id) {
-		i, current := int(p.Report.Shard), p.Report.Encoding.GetGeneration() == c.Info.Encoding.GetGeneration()
+		i, current := int(p.Report.Shard), p.Report.Encoding.GetEpoch() == c.Info.Encoding.GetEpoch()
 		if current && i < len(c.Shards) && c.Info.Nodes[i] == p.Node {
 			c.Shards[i].Report = p.Report
 		} else if _, registered := s.datanodes[p.Node]; registered {

@@ -204,7 +204,7 @@ func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, replicas 
 
 func describeShard(sh evaluation.Shard, member bool) *ompb.ReplicaInfo {
 	r := &ompb.ReplicaInfo{
-		Node: sh.Node.ID, Member: member, Shard: proto.Uint32(uint32(sh.Number)), Generation: sh.Generation(),
+		Node: sh.Node.ID, Member: member, Shard: proto.Uint32(uint32(sh.Number)), Epoch: sh.Epoch(),
 		UsedBytes: sh.Report.GetDiskBytes(), Blocks: sh.Report.GetBlocks(), Content: sh.Report.GetContent(),
 		NodeHealth: string(sh.Node.Health), NodeState: string(sh.Node.State),
 	}

@@ -140,7 +140,7 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 		r.view.Gone(p.node, p.container)
 	}
 	if t.Kind == evaluation.Discard {
-		r.view.ShardGone(p.node, p.container, t.Encoding.Generation)
+		r.view.ShardGone(p.node, p.container, t.Encoding.Epoch)
 	}
 	defer r.ended()
 	r.mu.Lock()

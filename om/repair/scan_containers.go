@@ -28,14 +28,14 @@ type assessment struct {
 	offers   offers // for the balancer
 }
 
-// surplusKey identifies a shard on a node, or with the generation 0 a replica.
+// surplusKey identifies a shard on a node, or with the epoch 0 a replica.
 type surplusKey struct {
 	replicaKey
-	generation uint64
+	epoch uint64
 }
 
 func surplusOf(container uint64, a evaluation.Action) surplusKey {
-	return surplusKey{replicaKey{container, a.Node}, a.Encoding.GetGeneration()}
+	return surplusKey{replicaKey{container, a.Node}, a.Encoding.GetEpoch()}
 }
 
 // finding is a container that needs work.

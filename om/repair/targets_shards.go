@@ -47,7 +47,7 @@ func (p *plan) roomy(nodes []fleet.Candidate, bytes uint64) (list []fleet.Candid
 	return list
 }
 
-// encode plans a new generation of shards, if their failure domains are as safe as the cluster allows.
+// encode plans a new epoch of shards, if their failure domains are as safe as the cluster allows.
 func (p *plan) encode(c *evaluation.Container, a evaluation.Action) {
 	if a.Node = p.encoder(c); a.Node == "" {
 		return

@@ -41,7 +41,7 @@ func checkEncoding(e *commonpb.Encoding, nodes int) error {
 		return ozerr.New(ozerr.InvalidArgument, "a container cannot be on %d nodes", nodes)
 	case e == nil:
 		return nil
-	case e.Generation == 0 || e.Data == 0 || e.Parity == 0 || uint64(len(e.FirstBlocks)) != uint64(e.Data) ||
+	case e.Epoch == 0 || e.Data == 0 || e.Parity == 0 || uint64(len(e.FirstBlocks)) != uint64(e.Data) ||
 		!slices.IsSorted(e.FirstBlocks):
 		return ozerr.New(ozerr.InvalidArgument, "not an encoding: %v", e)
 	case shards != uint64(nodes):

@@ -21,7 +21,7 @@ func TestShardsReplaceReplicas(t *testing.T) {
 		n := &commonpb.Node{Id: fmt.Sprintf("n%d", i+1), Address: fmt.Sprintf("h:%d", i+1)}
 		m.must(&ompb.Request{Op: &ompb.Request_RegisterNode{RegisterNode: &ompb.RegisterNode{Node: n}}})
 	}
-	first := &commonpb.Encoding{Generation: 5, Data: 2, Parity: 1, FirstBlocks: []uint64{7, 9}}
+	first := &commonpb.Encoding{Epoch: 5, Data: 2, Parity: 1, FirstBlocks: []uint64{7, 9}}
 	set := func(e *commonpb.Encoding, from []string, to ...string) *ompb.Request {
 		return &ompb.Request{Op: &ompb.Request_SetContainerShards{SetContainerShards: &ompb.SetContainerShards{
 			Container: 1, Encoding: e, Nodes: to, Replaces: from}}}
@@ -37,8 +37,8 @@ func TestShardsReplaceReplicas(t *testing.T) {
 		set(first, replicas, "n1", "n2"),
 		set(first, replicas, "n1", "n2", "n2"),
 		set(first, replicas, "n1", "n2", "ghost"),
-		set(&commonpb.Encoding{Generation: 5, Data: 2, Parity: 1, FirstBlocks: []uint64{7}}, replicas, shards...),
-		set(&commonpb.Encoding{Generation: 5, Data: 3, FirstBlocks: []uint64{7, 8, 9}}, replicas, shards...),
+		set(&commonpb.Encoding{Epoch: 5, Data: 2, Parity: 1, FirstBlocks: []uint64{7}}, replicas, shards...),
+		set(&commonpb.Encoding{Epoch: 5, Data: 3, FirstBlocks: []uint64{7, 8, 9}}, replicas, shards...),
 	} {
 		m.wants(wrong, ozerr.InvalidArgument)
 	}

@@ -250,9 +250,9 @@ func (x *Node) GetRack() string {
 type Encoding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the order that wrote the shards. A container that is encoded again gets a higher one.
-	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
-	Data       uint32 `protobuf:"varint,2,opt,name=data,proto3" json:"data,omitempty"`
-	Parity     uint32 `protobuf:"varint,3,opt,name=parity,proto3" json:"parity,omitempty"`
+	Epoch  uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Data   uint32 `protobuf:"varint,2,opt,name=data,proto3" json:"data,omitempty"`
+	Parity uint32 `protobuf:"varint,3,opt,name=parity,proto3" json:"parity,omitempty"`
 	// For each data shard, the local id of the first block that begins in it. Ids do not decrease. A shard
 	// in which no block begins has the id of the next shard, or the highest possible id.
 	FirstBlocks []uint64 `protobuf:"varint,4,rep,packed,name=first_blocks,json=firstBlocks,proto3" json:"first_blocks,omitempty"`
@@ -292,9 +292,9 @@ func (*Encoding) Descriptor() ([]byte, []int) {
 	return file_commonpb_common_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *Encoding) GetGeneration() uint64 {
+func (x *Encoding) GetEpoch() uint64 {
 	if x != nil {
-		return x.Generation
+		return x.Epoch
 	}
 	return 0
 }
@@ -408,11 +408,9 @@ const file_commonpb_common_proto_rawDesc = "" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12!\n" +
 	"\fhttp_address\x18\x04 \x01(\tR\vhttpAddress\x12\x12\n" +
-	"\x04rack\x18\x05 \x01(\tR\x04rack\"\xa4\x01\n" +
-	"\bEncoding\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x01 \x01(\x04R\n" +
-	"generation\x12\x12\n" +
+	"\x04rack\x18\x05 \x01(\tR\x04rack\"\x9a\x01\n" +
+	"\bEncoding\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\rR\x04data\x12\x16\n" +
 	"\x06parity\x18\x03 \x01(\rR\x06parity\x12!\n" +
 	"\ffirst_blocks\x18\x04 \x03(\x04R\vfirstBlocks\x12)\n" +

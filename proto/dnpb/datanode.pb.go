@@ -1046,7 +1046,7 @@ func (x *ReadShardResponse) GetServed() uint64 {
 type ShardID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"` // see ozone.common.Encoding
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // see ozone.common.Encoding
 	Number        uint32                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1089,9 +1089,9 @@ func (x *ShardID) GetContainer() uint64 {
 	return 0
 }
 
-func (x *ShardID) GetGeneration() uint64 {
+func (x *ShardID) GetEpoch() uint64 {
 	if x != nil {
-		return x.Generation
+		return x.Epoch
 	}
 	return 0
 }
@@ -2226,7 +2226,7 @@ func (*Order_DeleteShard) isOrder_What() {}
 
 // EncodeContainer stores a closed, fenced container as shards on other datanodes: nodes[i] gets
 // shard i. The receiver has a replica of it, or a shard. Blocks may be deleted meanwhile. The id of the order
-// is the generation of the encoding.
+// is the epoch of the encoding.
 //
 // The order is done when all shards are durable and verified. It fails with NO_SUCH_BLOCK if the
 // replica lacks a block that om lists, and with INVALID_REQUEST if it has one that om does not
@@ -2364,11 +2364,11 @@ func (x *RebuildShard) GetNodes() []*commonpb.Node {
 	return nil
 }
 
-// DeleteShard removes the receiver's shard of a generation, unless om's log says that it is needed.
+// DeleteShard removes the receiver's shard of an epoch, unless om's log says that it is needed.
 type DeleteShard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2410,9 +2410,9 @@ func (x *DeleteShard) GetContainer() uint64 {
 	return 0
 }
 
-func (x *DeleteShard) GetGeneration() uint64 {
+func (x *DeleteShard) GetEpoch() uint64 {
 	if x != nil {
-		return x.Generation
+		return x.Epoch
 	}
 	return 0
 }
@@ -2716,12 +2716,10 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x16\n" +
 	"\x06verify\x18\x06 \x01(\bR\x06verify\"+\n" +
 	"\x11ReadShardResponse\x12\x16\n" +
-	"\x06served\x18\x01 \x01(\x04R\x06served\"_\n" +
+	"\x06served\x18\x01 \x01(\x04R\x06served\"U\n" +
 	"\aShardID\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\x12\x16\n" +
+	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\rR\x06number\"\x88\x02\n" +
 	"\x0fContainerReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
@@ -2843,12 +2841,10 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x122\n" +
 	"\bencoding\x18\x02 \x01(\v2\x16.ozone.common.EncodingR\bencoding\x12\x14\n" +
 	"\x05shard\x18\x03 \x01(\rR\x05shard\x12(\n" +
-	"\x05nodes\x18\x04 \x03(\v2\x12.ozone.common.NodeR\x05nodes\"K\n" +
+	"\x05nodes\x18\x04 \x03(\v2\x12.ozone.common.NodeR\x05nodes\"A\n" +
 	"\vDeleteShard\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\xa6\x01\n" +
+	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xa6\x01\n" +
 	"\x12ReconcileContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12,\n" +
 	"\asources\x18\x02 \x03(\v2\x12.ozone.common.NodeR\asources\x12\x14\n" +

@@ -9204,9 +9204,9 @@ type ReplicaInfo struct {
 	Content    uint64                 `protobuf:"varint,6,opt,name=content,proto3" json:"content,omitempty"`
 	NodeHealth string                 `protobuf:"bytes,7,opt,name=node_health,json=nodeHealth,proto3" json:"node_health,omitempty"`
 	NodeState  string                 `protobuf:"bytes,8,opt,name=node_state,json=nodeState,proto3" json:"node_state,omitempty"`
-	// Set if this is a shard of an encoded container: its number, and the generation of its encoding.
+	// Set if this is a shard of an encoded container: its number, and the epoch of its encoding.
 	Shard         *uint32 `protobuf:"varint,200,opt,name=shard,proto3,oneof" json:"shard,omitempty"`
-	Generation    uint64  `protobuf:"varint,201,opt,name=generation,proto3" json:"generation,omitempty"`
+	Epoch         uint64  `protobuf:"varint,201,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9304,9 +9304,9 @@ func (x *ReplicaInfo) GetShard() uint32 {
 	return 0
 }
 
-func (x *ReplicaInfo) GetGeneration() uint64 {
+func (x *ReplicaInfo) GetEpoch() uint64 {
 	if x != nil {
-		return x.Generation
+		return x.Epoch
 	}
 	return 0
 }
@@ -17736,7 +17736,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc9\x01 \x01(\tR\x06scheme\x12\"\n" +
 	"\ffixed_scheme\x18\xca\x01 \x01(\bR\vfixedScheme\x12$\n" +
 	"\rwanted_scheme\x18\xcb\x01 \x01(\tR\fwantedScheme\x12\x1c\n" +
-	"\twaits_for\x18\xcc\x01 \x01(\tR\bwaitsFor\"\xc7\x02\n" +
+	"\twaits_for\x18\xcc\x01 \x01(\tR\bwaitsFor\"\xbd\x02\n" +
 	"\vReplicaInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x124\n" +
@@ -17749,10 +17749,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"nodeHealth\x12\x1d\n" +
 	"\n" +
 	"node_state\x18\b \x01(\tR\tnodeState\x12\x1a\n" +
-	"\x05shard\x18\xc8\x01 \x01(\rH\x00R\x05shard\x88\x01\x01\x12\x1f\n" +
-	"\n" +
-	"generation\x18\xc9\x01 \x01(\x04R\n" +
-	"generationB\b\n" +
+	"\x05shard\x18\xc8\x01 \x01(\rH\x00R\x05shard\x88\x01\x01\x12\x15\n" +
+	"\x05epoch\x18\xc9\x01 \x01(\x04R\x05epochB\b\n" +
 	"\x06_shard\",\n" +
 	"\fGetContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\"1\n" +

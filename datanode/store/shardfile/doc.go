@@ -19,7 +19,7 @@
 //	 8  version     4  1
 //	12  crc         4  CRC32C of bytes 16 to 4096
 //	16  container   8
-//	24  generation  8
+//	24  epoch       8
 //	32  written     8  Unix milliseconds
 //	40  shard       8  its length
 //	48  index       8  its length

@@ -21,9 +21,9 @@ var preamble = format.Preamble{Of: "the header of a shard", Magic: "mOzShard", V
 
 // Header is the first page of a shard's file. Lengths are in bytes.
 type Header struct {
-	Container, Generation uint64
-	Written               uint64 // Unix milliseconds; of two files of a shard, the later one is used
-	Data, Parity, Number  int
+	Container, Epoch     uint64
+	Written              uint64 // Unix milliseconds; of two files of a shard, the later one is used
+	Data, Parity, Number int
 
 	ShardLen, IndexLen, BlockSumsLen uint64
 	IndexCRC, MetaCRC                uint32
@@ -54,7 +54,7 @@ func (h Header) shardSumsAt(number int) uint64 {
 func (h Header) Encode() []byte {
 	le := binary.LittleEndian
 	b := make([]byte, HeaderSize)
-	for i, v := range []uint64{h.Container, h.Generation, h.Written, h.ShardLen, h.IndexLen, h.BlockSumsLen} {
+	for i, v := range []uint64{h.Container, h.Epoch, h.Written, h.ShardLen, h.IndexLen, h.BlockSumsLen} {
 		le.PutUint64(b[16+8*i:], v)
 	}
 	for i, v := range []int{h.Data, h.Parity, h.Number} {
@@ -75,7 +75,7 @@ func ParseHeader(b []byte) (Header, error) {
 		return Header{}, err
 	}
 	h := Header{
-		Container: le.Uint64(b[16:]), Generation: le.Uint64(b[24:]), Written: le.Uint64(b[32:]),
+		Container: le.Uint64(b[16:]), Epoch: le.Uint64(b[24:]), Written: le.Uint64(b[32:]),
 		ShardLen: le.Uint64(b[40:]), IndexLen: le.Uint64(b[48:]), BlockSumsLen: le.Uint64(b[56:]),
 		Data: int(le.Uint16(b[64:])), Parity: int(le.Uint16(b[66:])), Number: int(le.Uint16(b[68:])),
 		IndexCRC: le.Uint32(b[72:]), MetaCRC: le.Uint32(b[76:]),

@@ -16,7 +16,7 @@ import (
 
 // build returns the file of the first shard of 4+2, whose bytes are zeros.
 func build(shardLen uint64, blocks ...shardfile.Block) []byte {
-	h, shard := shardfile.Header{Container: 1, Generation: 2, Data: 4, Parity: 2, ShardLen: shardLen}, make([]byte, shardLen)
+	h, shard := shardfile.Header{Container: 1, Epoch: 2, Data: 4, Parity: 2, ShardLen: shardLen}, make([]byte, shardLen)
 	var index shardfile.Builder
 	for _, b := range blocks {
 		index.Add(b, make([]uint32, (b.Length+format.Unit-1)/format.Unit))

@@ -1,4 +1,4 @@
-// Conversions between replicas and shards, and from one generation of shards to another. They have no state of
+// Conversions between replicas and shards, and from one epoch of shards to another. They have no state of
 // their own: each step follows from the metadata and the reports, so a new leader continues where the last one stopped.
 
 package evaluation
@@ -233,8 +233,8 @@ func (j *evaluator) switchOver() bool {
 		return false
 	}
 	lost := j.Health == Missing || j.Health == Unhealthy || (j.Info.Encoding == nil && j.Lacks)
-	for _, g := range j.generations() {
-		scheme, newer := ompb.SchemeOf(g.encoding), g.encoding.Generation > j.Info.Encoding.GetGeneration()
+	for _, g := range j.epochs() {
+		scheme, newer := ompb.SchemeOf(g.encoding), g.encoding.Epoch > j.Info.Encoding.GetEpoch()
 		converted := newer && g.sound == scheme.Shards() && j.Info.Fenced && !j.Goal.Upgrading &&
 			((scheme == j.Wanted && !g.away) || j.Degraded)
 		if converted || (lost && g.sound >= scheme.Data) {
@@ -273,24 +273,24 @@ func (j *evaluator) oldReplicas() (nodes []string) {
 	return nodes
 }
 
-// generation holds the sound shards of one encoding.
-type generation struct {
+// epoch holds the sound shards of one encoding.
+type epoch struct {
 	encoding *commonpb.Encoding
 	nodes    []string // by shard; "": none
 	sound    int
 	away     bool // one of the nodes is not in service, and may be turned off
 }
 
-// generations returns the encodings that datanodes report and the metadata does not have, the newest first.
-func (j *evaluator) generations() (list []*generation) {
+// epochs returns the encodings that datanodes report and the metadata does not have, the newest first.
+func (j *evaluator) epochs() (list []*epoch) {
 	for _, sh := range j.Strays {
 		shards := ompb.SchemeOf(sh.Report.Encoding).Shards()
 		if j.isCurrent(sh) || !sh.Sound() || sh.Busy || sh.Number >= shards {
 			continue
 		}
-		i := slices.IndexFunc(list, func(g *generation) bool { return g.encoding.Generation == sh.Generation() })
+		i := slices.IndexFunc(list, func(g *epoch) bool { return g.encoding.Epoch == sh.Epoch() })
 		if i < 0 {
-			i, list = len(list), append(list, &generation{encoding: sh.Report.Encoding, nodes: make([]string, shards)})
+			i, list = len(list), append(list, &epoch{encoding: sh.Report.Encoding, nodes: make([]string, shards)})
 		}
 		if g := list[i]; sh.Number < len(g.nodes) && g.nodes[sh.Number] == "" {
 			g.nodes[sh.Number] = sh.Node.ID
@@ -298,20 +298,20 @@ func (j *evaluator) generations() (list []*generation) {
 			g.away = g.away || !sh.Node.inService()
 		}
 	}
-	slices.SortFunc(list, func(a, b *generation) int {
-		return cmp.Compare(b.encoding.Generation, a.encoding.Generation)
+	slices.SortFunc(list, func(a, b *epoch) int {
+		return cmp.Compare(b.encoding.Epoch, a.encoding.Epoch)
 	})
 	return list
 }
 
-// removeOld deletes the shards of other generations, and the replicas of an encoded container. It does so only
+// removeOld deletes the shards of other epochs, and the replicas of an encoded container. It does so only
 // while all that the metadata names is sound.
 func (j *evaluator) removeOld() {
 	if j.Info.Preserved || !j.Info.Fenced {
 		return
 	}
 	for _, sh := range j.Strays {
-		unfinished := j.Goal.Converting && sh.Generation() > j.Info.Encoding.GetGeneration()
+		unfinished := j.Goal.Converting && sh.Epoch() > j.Info.Encoding.GetEpoch()
 		if !j.isCurrent(sh) && !unfinished && (j.complete() || j.replaced(sh)) {
 			j.discard(sh)
 		}

@@ -11,7 +11,7 @@
 //   - If a node has not reported to this om yet, its replica is neither present nor missing. Nothing
 //     is done about it or because of it.
 //   - A shard of an encoded container is sound if a healthy node reports it without damage. It is a stray
-//     if the metadata does not name its node for it, or has another generation.
+//     if the metadata does not name its node for it, or has another epoch.
 package evaluation
 
 import (
@@ -252,7 +252,7 @@ const (
 	Remove      // take Node out of the replica set
 	Adopt       // an empty container: put any node into its replica set, and take Node out
 	Delete      // remove the bytes of a replica that is not a member
-	Encode      // write the shards of a new generation with the scheme of Encoding
+	Encode      // write the shards of a new epoch with the scheme of Encoding
 	// Rebuild the shard with the number Shard on Node, or on a node of the caller's choice, which then becomes
 	// a member in place of Replaces. With Safer, the caller chooses the shard too.
 	Rebuild

@@ -17,8 +17,8 @@ type Shard struct {
 	RepairFailed, Busy bool // as in Replica
 }
 
-// Generation returns the generation of a reported shard.
-func (sh Shard) Generation() uint64 { return sh.Report.GetEncoding().GetGeneration() }
+// Epoch returns the epoch of a reported shard.
+func (sh Shard) Epoch() uint64 { return sh.Report.GetEncoding().GetEpoch() }
 
 func (sh Shard) condition() condition {
 	switch {
@@ -86,7 +86,7 @@ func (c *Container) Unencoded() (locals []uint64) {
 
 // isCurrent reports whether a stray shard belongs to the encoding in the metadata.
 func (c *Container) isCurrent(sh Shard) bool {
-	return sh.Generation() == c.Info.Encoding.GetGeneration() && sh.Number < len(c.Shards)
+	return sh.Epoch() == c.Info.Encoding.GetEpoch() && sh.Number < len(c.Shards)
 }
 
 // HasShard reports whether the node is a member, or holds a shard of the encoding in the metadata.
