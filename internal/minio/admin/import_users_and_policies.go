@@ -46,7 +46,7 @@ func (c *call) everyone() {
 
 // importIAM returns the operation that imports a zip file of MinIO. Only the second version has a response, so
 // the first one fails if something could not be copied.
-func importIAM(second bool) func(c *call) (task, error) {
+func importIAM(version2 bool) func(c *call) (task, error) {
 	return func(c *call) (task, error) {
 		if c.Secret == "" {
 			return nil, errOpen
@@ -62,11 +62,11 @@ func importIAM(second bool) func(c *call) (task, error) {
 			if err := i.run(); err != nil {
 				return nil, err
 			}
-			if failed := i.result.Failed.All(); !second && len(failed) > 0 {
+			if failed := i.result.Failed.All(); !version2 && len(failed) > 0 {
 				return nil, s3err.InvalidRequest.Withf("Everything was imported except: %s.",
 					strings.Join(failed, "; "))
 			}
-			if !second {
+			if !version2 {
 				return nil, nil
 			}
 			return i.result, nil
