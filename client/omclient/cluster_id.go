@@ -204,7 +204,8 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	case oms > 0:
 		return nil, ozerr.New(ozerr.NotLeader, "the configured oms belong to different clusters: %s", describe(all))
 	case len(all) > 0:
-		return nil, ozerr.New(ozerr.NotLeader, "the oms have not started a cluster yet")
+		return nil, ozerr.New(ozerr.NotLeader,
+			"the oms have not started a cluster yet; if that lasts, their logs and /readyz say what they wait for")
 	}
 	return nil, worst(failed)
 }

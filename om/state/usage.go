@@ -16,9 +16,13 @@ import (
 
 // Names of rows in table.Usage. The row of the cluster holds the progress of CountUsage.
 func clusterUsage() []byte                  { return []byte{'c'} }
-func volumeUsage(volume string) []byte      { return append([]byte{'v'}, volume...) }
-func userUsage(user string) []byte          { return append([]byte{'u'}, user...) }
-func bucketUsage(b *ompb.BucketInfo) []byte { return append([]byte{'b'}, table.U64(b.Id)...) }
+func bucketUsage(b *ompb.BucketInfo) []byte { return usageRow('b', string(table.U64(b.Id))) }
+func volumeUsage(volume string) []byte      { return usageRow('v', volume) }
+func userUsage(user string) []byte          { return usageRow('u', user) }
+
+func usageRow(kind byte, name string) []byte {
+	return append(append(make([]byte, 0, 1+len(name)), kind), name...)
+}
 
 // scope is a bucket, volume or user that has usage and limits.
 type scope struct {

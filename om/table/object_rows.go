@@ -74,7 +74,7 @@ func head(v []byte, info *ompb.KeyInfo) error {
 	if err != nil {
 		return err
 	}
-	return proto.Unmarshal(h, info)
+	return merge.Unmarshal(h, info)
 }
 
 // Get returns a complete version, or nil.
@@ -102,7 +102,7 @@ func (k KeyTable) Brief(t *Txn, row []byte) *ompb.KeyInfo {
 }
 
 var (
-	merge     = proto.UnmarshalOptions{Merge: true}
+	merge     = proto.UnmarshalOptions{Merge: true} // also for new messages, which need no Reset
 	errNoBody = errors.Join(ErrCorrupt, errors.New("a body row is missing"))
 )
 
@@ -123,7 +123,7 @@ func decodeRow(v []byte, info *ompb.KeyInfo) (body, error) {
 	if err != nil {
 		return b, err
 	}
-	return b, errors.Join(proto.Unmarshal(h, info), merge.Unmarshal(rest, info))
+	return b, errors.Join(merge.Unmarshal(h, info), merge.Unmarshal(rest, info))
 }
 
 // Put stores a version and replaces the old content of the row. index is that of the raft entry. It
@@ -239,8 +239,12 @@ func shallowCopy[M any](m *M) *M {
 	return out
 }
 
+// usualRow is enough bytes for the row of an object with one block and little metadata.
+const usualRow = 256
+
 func join(h *ompb.KeyInfo, b body, rest *ompb.KeyInfo) ([]byte, error) {
-	v := binary.AppendUvarint([]byte{format}, uint64(deterministic.Size(h)))
+	v := append(make([]byte, 0, usualRow), format)
+	v = binary.AppendUvarint(v, uint64(deterministic.Size(h)))
 	v, err := deterministic.MarshalAppend(v, h)
 	if err != nil {
 		return nil, err
