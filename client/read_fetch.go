@@ -239,3 +239,15 @@ func (c *Client) blameRead(id *commonpb.BlockID, n *commonpb.Node, err error) {
 	key := replicaKey{container: id.GetContainer(), local: id.GetLocal(), node: n.GetId()}
 	c.report(key, &ompb.ReportBadReplica{Block: id, NodeId: n.GetId(), Reason: err.Error()})
 }
+
+// signal wakes a waiting goroutine after one or more events.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}

@@ -33,24 +33,30 @@ const stragglerFactor = 4
 // goroutine holds ch until it does.
 func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough int, req *dnpb.WriteRequest, ch *chunk,
 	data []byte) (acked []*commonpb.Node, failed []replicaError) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the writes that were too slow
+	if len(nodes) > 1 { // a single call is waited for until its deadline
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel() // ends the calls of stragglers
+	}
 	req.ProgressMs = ProgressMs(c.cfg.WriteTimeout)
-	results, progress := make(chan writeResult, len(nodes)), newSignal()
-	for i, n := range nodes {
+	results := make(chan writeResult, len(nodes))
+	send := func(i int) {
 		if ch != nil {
 			ch.hold()
 		}
 		c.start(func() {
-			err := c.writeTo(ctx, n, req, data, progress.send)
+			err := c.writeTo(ctx, nodes[i], req, data)
 			if ch != nil {
 				ch.release()
 			}
 			results <- writeResult{i, err}
 		})
 	}
+	for i := range nodes {
+		send(i)
+	}
 	begun := time.Now()
-	errs := c.awaitWrites(ctx, begun, len(nodes), enough, results, progress)
+	errs := c.awaitWrites(ctx, begun, len(nodes), enough, results, send)
 	for i, n := range nodes {
 		switch {
 		case errs[i] == errNoResponse && ctx.Err() != nil:
@@ -76,9 +82,10 @@ type writeResult struct {
 
 var errNoResponse = errors.New("no answer")
 
-// awaitWrites returns the errors of n writes, and errNoResponse for those that it has not waited for.
+// awaitWrites returns the errors of n writes, and errNoResponse for those that it has not waited for. It sends
+// a write again while its datanode answers ozerr.InProgress, as Attempt does.
 func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int, results <-chan writeResult,
-	progress signal) []error {
+	send func(i int)) []error {
 	errs := slices.Repeat([]error{errNoResponse}, n)
 	ended, done := ctx.Done(), 0
 	var patience <-chan time.Time
@@ -87,6 +94,11 @@ func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int
 	for left := n; left > 0; {
 		select {
 		case r := <-results:
+			if errors.Is(r.err, ozerr.InProgress) && ctx.Err() == nil {
+				send(r.i)
+				late.Reset(c.cfg.WriteTimeout + overtime)
+				continue
+			}
 			errs[r.i] = r.err
 			left--
 			if r.err != nil {
@@ -95,10 +107,6 @@ func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int
 			if done++; done == enough && left > 0 {
 				took := time.Since(begun)
 				patience = time.After(max(c.cfg.StragglerAfter, stragglerFactor*took) - took)
-			}
-		case <-progress:
-			if ctx.Err() == nil {
-				late.Reset(c.cfg.WriteTimeout + overtime)
 			}
 		case <-patience:
 			left = 0
@@ -112,32 +120,19 @@ func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int
 	return errs
 }
 
-// signal wakes a waiting goroutine after one or more events.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
 // writeTo sends one write to one datanode. If the connection breaks, it retries once: a repeated
 // write is harmless, but a failure would close the container. If the datanode is overloaded, it
 // retries until the deadline.
-func (c *Client) writeTo(ctx context.Context, n *commonpb.Node, req *dnpb.WriteRequest, data []byte,
-	waiting func()) error {
+func (c *Client) writeTo(ctx context.Context, n *commonpb.Node, req *dnpb.WriteRequest, data []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.WriteTimeout)
+	defer cancel()
 	node := c.nodes.Node(n)
-	return Attempt(ctx, c.cfg.WriteTimeout, waiting, func(ctx context.Context) error {
-		for retried := false; ; retried = true {
-			err := node.Write(ctx, req, data)
-			if !errors.Is(err, ozerr.Unavailable) || (retried && !isBusy(err)) || !ticks.Sleep(ctx, c.cfg.Hiccup) {
-				return err
-			}
+	for retried := false; ; retried = true {
+		err := node.Write(ctx, req, data)
+		if !errors.Is(err, ozerr.Unavailable) || (retried && !isBusy(err)) || !ticks.Sleep(ctx, c.cfg.Hiccup) {
+			return err
 		}
-	})
+	}
 }
 
 // isBusy reports whether a server refused a call because it has too many calls.
