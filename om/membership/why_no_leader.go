@@ -70,6 +70,9 @@ func (m *Member) explainOutage() string {
 			empty = append(empty, s.ID)
 		}
 	}
+	if voters == 0 {
+		return "this om has just joined and has not heard from a leader since; /readyz of the other oms says why"
+	}
 	needed := voters/2 + 1
 	if len(empty) > 0 && voters-len(silent)-len(empty) < needed {
 		return fmt.Sprintf("%d of %d oms must have their metadata, but the %s of %s %s empty; "+

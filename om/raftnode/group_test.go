@@ -332,3 +332,23 @@ func TestStaleSnapshotIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// A learner that starts while its group has no leader raises its term to the time. No candidate asks for its vote, so
+// the others must learn that term from its response to the leader.
+func TestLearnerWithANewerTerm(t *testing.T) {
+	c := newCluster(t, nil)
+	leader := c.propose(createVolume("before"))
+	learner := c.followers(leader)[0]
+	c.stop(learner)
+	c.change = func(cfg *Config) {
+		cfg.MeetPeers = func(uint64) (Meeting, error) {
+			return Meeting{Majority: true}, c.leader().Admit(testContext(t), cfg.self())
+		}
+	}
+	c.start(learner, false)
+	if r, ok := c.role(c.leader(), learner); !ok || r.Voter || c.nodes[learner].raft.CurrentTerm() < FirstTimedTerm {
+		t.Fatalf("role %+v in term %d", r, c.nodes[learner].raft.CurrentTerm())
+	}
+	c.propose(createVolume("after"))
+	c.sameState(learner)
+}

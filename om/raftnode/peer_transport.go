@@ -56,9 +56,26 @@ func (t *peerTransport) AppendEntries(id raft.ServerID, logged raft.ServerAddres
 	}
 	current := *args
 	current.Addr = t.EncodePeer(raft.ServerID(t.node.cfg.ID), t.LocalAddr())
-	return t.send(id, logged, resp, func(target raft.ServerAddress) error {
+	err := t.send(id, logged, resp, func(target raft.ServerAddress) error {
 		return t.Transport.AppendEntries(id, target, &current, resp)
 	})
+	if err == nil && resp.Term > args.Term {
+		t.adoptTerm(id, logged, resp.Term)
+	}
+	return err
+}
+
+// adoptTerm makes this node continue from the newer term of a member, as in figure 2 of the Raft paper. The leader of
+// hashicorp/raft only steps down, and learns the term in the next election. But learners take no part in that, so one
+// whose term is far ahead (newTerm) would depose every leader. raft takes terms only from requests, so it gets a
+// request for a vote that it cannot grant, because the log of the candidate is empty.
+func (t *peerTransport) adoptTerm(id raft.ServerID, logged raft.ServerAddress, term uint64) {
+	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: t.EncodePeer(id, logged)}
+	request := &raft.RequestVoteRequest{RPCHeader: from, Term: term, LeadershipTransfer: true}
+	select {
+	case t.filtered <- raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-t.node.ctx.Done(): // before raft stops, because it waits for this call
+	}
 }
 
 // AppendEntriesPipeline opens a pipeline that can be muted too. raft opens one only after an
