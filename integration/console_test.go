@@ -116,7 +116,7 @@ func consoleOpen(t *testing.T, ctx context.Context) {
 	hostileObjects(b, s3)
 	objectDetails(b, s3)
 	versions(b, s3)
-	archive(b)
+	archive(b, s3)
 	protection(b, s3)
 	deleteAndUndo(b, s3)
 	mustPut(t, s3, "/backups", nil)
@@ -395,8 +395,9 @@ func protection(b *tab, s3 *plainS3) {
 }
 
 // archive downloads a folder and an object as one file.
-func archive(b *tab) {
+func archive(b *tab, s3 *plainS3) {
 	b.t.Helper()
+	b.open(s3.endpoint + "/_console/?bucket=photos") // the list may still be drawn again after the last change
 	b.click("Select 2026/")
 	b.click("Select notes.txt")
 	content := b.download("Download")

@@ -77,8 +77,9 @@ func TestSeveralDisks(t *testing.T) {
 	}
 	refuses(dir+"/disk{1...4}", "3 of 4 copies of the metadata are missing")
 	restart(func() {
+		// Without --om the command would find the stores of other tests.
 		out, err := exec.Command(filepath.Join(programs(t), "ozone"), "admin", "om", "recover", "--dir", disk(4)+"/om",
-			"--yes").CombinedOutput()
+			"--yes", "--om", "127.0.0.1:1").CombinedOutput()
 		if err != nil {
 			t.Fatalf("recover: %v %s", err, out)
 		}
