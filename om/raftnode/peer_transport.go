@@ -74,7 +74,7 @@ func (t *peerTransport) adoptTerm(id raft.ServerID, logged raft.ServerAddress, t
 	request := &raft.RequestVoteRequest{RPCHeader: from, Term: term, LeadershipTransfer: true}
 	select {
 	case t.filtered <- raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}:
-	case <-t.node.ctx.Done(): // before raft stops, because it waits for this call
+	case <-t.node.stop: // closed before raft stops, which waits for this call
 	}
 }
 
