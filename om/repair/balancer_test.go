@@ -41,6 +41,20 @@ func (s *simulation) crowd(containers int) {
 	}
 }
 
+// settle lets no order fail until all datanodes have reported and no repair is needed.
+func (s *simulation) settle() {
+	s.calm = true
+	defer func() { s.calm = false }()
+	for i := range 2000 {
+		if s.tick(); i >= 10 && s.converged() == "" && s.repl.idle() {
+			return
+		}
+	}
+	if why := s.converged(); why != "" {
+		s.Fatalf("it does not settle: %s", why)
+	}
+}
+
 // TestBalancerConverges: some datanodes are full and others are empty. Although orders fail, the
 // balancer brings all of them within the threshold, and then stops. No container has fewer complete
 // replicas in the meantime, which setReplicas and deleteReplica check.
@@ -51,9 +65,7 @@ func TestBalancerConverges(t *testing.T) {
 		s.repl.cfg.BalancerInterval = maxRetryDelay + time.Minute // long enough to retry failed orders, as by default
 		s.crowd(rapid.IntRange(5, 18).Draw(rt, "crowd"))
 		threshold := rapid.SampledFrom([]float64{0.06, 0.1, 0.2}).Draw(rt, "threshold")
-		for range 10 {
-			s.tick() // until all datanodes have reported and no repair is needed
-		}
+		s.settle() // a repair after the balancer's end, such as a move to another rack, would change the use again
 		before := s.farthest()
 		err := s.repl.Control(&ompb.ControlReplication{Action: ompb.ControlReplication_START_BALANCER,
 			Balancer: &ompb.Balancer{Threshold: threshold, MaxBytes: rapid.SampledFrom([]uint64{80, 1 << 30}).Draw(rt, "bytes")}})
@@ -71,15 +83,7 @@ func TestBalancerConverges(t *testing.T) {
 		if b.Running {
 			rt.Fatalf("it does not end: %v, farthest %.2f, before %.2f", b, s.farthest(), before)
 		}
-		s.calm = true
-		for range 2000 { // until the old replicas are deleted
-			if s.tick(); s.converged() == "" && s.repl.idle() {
-				break
-			}
-		}
-		if why := s.converged(); why != "" {
-			rt.Fatalf("afterwards: %s", why)
-		}
+		s.settle() // until the old replicas are deleted
 		// Orphaned blocks, which are deleted after the balancer's check, take less than a container.
 		const container = 40.0 / simCapacity
 		if after := s.farthest(); after > threshold+container {
