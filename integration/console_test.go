@@ -116,7 +116,7 @@ func consoleOpen(t *testing.T, ctx context.Context) {
 	hostileObjects(b, s3)
 	objectDetails(b, s3)
 	versions(b, s3)
-	archive(b, s3)
+	archive(b)
 	protection(b, s3)
 	deleteAndUndo(b, s3)
 	mustPut(t, s3, "/backups", nil)
@@ -365,7 +365,10 @@ func versions(b *tab, s3 *plainS3) {
 	b.click("Delete version")
 	b.misses("Second version")
 	mustGet(b.t, s3, "/photos/notes.txt", []byte("First version\n"))
+	// Closing the changed object replaces the list. A click on the old one would be lost.
+	b.waits("(window.oldList = document.querySelector(%s)) !== null", "table.objects")
 	b.click("Close")
+	b.waits("![null, window.oldList].includes(document.querySelector(%s))", "table.objects")
 }
 
 // protection sets a legal hold on an object, which then cannot be deleted for good.
@@ -395,9 +398,8 @@ func protection(b *tab, s3 *plainS3) {
 }
 
 // archive downloads a folder and an object as one file.
-func archive(b *tab, s3 *plainS3) {
+func archive(b *tab) {
 	b.t.Helper()
-	b.open(s3.endpoint + "/_console/?bucket=photos") // the list may still be drawn again after the last change
 	b.click("Select 2026/")
 	b.click("Select notes.txt")
 	content := b.download("Download")
