@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// peerTransport is raft's transport to the peers, with four additions:
+// peerTransport is raft's transport to the peers, with five additions:
 //
 //   - Every message carries the id of the sender's cluster, and those of another cluster are refused.
 //   - It finds members whose addresses have changed, see Node.address.
@@ -17,6 +17,7 @@ import (
 //     goroutines, so its peers would follow it forever (Consul issue 22064). They replace a muted
 //     leader.
 //   - A node that may not lead neither asks for votes nor gets them, see electable.
+//   - A leader adopts the newer term of a member, see adoptTerm.
 type peerTransport struct {
 	raft.Transport
 	node     *Node

@@ -25,8 +25,9 @@ import (
 // a body breaks the connection, so that no client takes a truncated body for a complete one.
 type Handler func(w http.ResponseWriter, r *Request, on *Resource) error
 
-// Request is an S3 request. Its context carries the caller and the request id. It is complete before the decision: what
-// is looked up for it is a Resource, and how it ends is an Outcome.
+// Request is an S3 request, with the caller and the request id in its context. Parsing and authentication fill it in;
+// for a form or a website, its handler does a part of that. What is looked up for it is a Resource, and how it ends
+// is an Outcome.
 type Request struct {
 	*http.Request
 
