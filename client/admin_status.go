@@ -21,6 +21,7 @@ type ClusterStatus struct {
 	Copies         int           // copies and repairs of containers that are in progress
 	CopyBytes      uint64        // of these, estimated
 	Encoding       EncodingReport
+	Jobs           []JobStatus // the backup and the replications
 
 	// Only a store on several disks of one machine has these.
 	Disks     []StoreDisk
@@ -105,6 +106,9 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 	for _, d := range s.GetDisks() {
 		out.Disks = append(out.Disks, StoreDisk{ID: d.Id, Path: d.Path, State: d.State, Reason: d.Reason,
 			CapacityBytes: d.CapacityBytes, UsedBytes: d.UsedBytes, FreeBytes: d.FreeBytes, Journal: d.Journal})
+	}
+	for _, j := range s.GetJobs() {
+		out.Jobs = append(out.Jobs, jobStatusFrom(j))
 	}
 	for _, m := range s.GetHistory() {
 		out.History = append(out.History, SpaceSample{fromNS(m.TimeNs), m.UsedBytes})

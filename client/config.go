@@ -7,6 +7,7 @@ import (
 // Config tunes a Client. DefaultConfig returns the defaults.
 type Config struct {
 	LocalOM   bool // om is in the same process, so no request is sent twice
+	OwnsOM    bool // this process has started om, and no other process can while it runs
 	ChunkSize int  // bytes in one write or read call; 256 KiB to 4 MiB, whole checksum units of 256 KiB
 	// The same for a large object, from its 9th chunk on; below ChunkSize: all chunks use ChunkSize.
 	LargeChunk     int

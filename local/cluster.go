@@ -100,7 +100,7 @@ func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 1 }
 // openClient makes the gateway's client.
 func (c *Cluster) openClient() {
 	cfg := s3g.ClientFromConf(c.opts.Conf)
-	cfg.LocalOM = !c.several()
+	cfg.LocalOM, cfg.OwnsOM = !c.several(), true
 	c.client = client.New(c.om, c.nodes, cfg)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
+	"github.com/mini-ozone/mini-ozone/om/jobs"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -34,6 +35,7 @@ type leaderState struct {
 	blocks *blocks.Manager
 	tokens *blocks.Tokens
 	repair *repair.Manager
+	jobs   *jobs.Board
 }
 
 // follows reports whether a datanode has accepted this leader.
@@ -87,7 +89,7 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 		s.member.Fail(err)
 		return nil, err
 	}
-	t := &leaderState{term: term, began: s.node.LastIndex()}
+	t := &leaderState{term: term, began: s.node.LastIndex(), jobs: s.newJobBoard()}
 	if err := s.nameCluster(ctx); err != nil {
 		return nil, err
 	}

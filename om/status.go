@@ -52,6 +52,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		OpenTo:       s.openTo(),
 		Growth:       s.growth.Rate(),
 		Reported:     s.reports.Current(time.Now()),
+		Jobs:         s.jobStatus(),
 		UndoShortage: s.history.Shortage(),
 		UndoHeld:     s.history.Held(),
 		MassChanges:  s.history.MassChanges(),

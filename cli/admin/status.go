@@ -87,6 +87,9 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "om", ""),
 			english.Plural(s.Datanodes, "datanode", ""))
 	}
+	for _, j := range s.Jobs {
+		fmt.Fprintf(&b, "%-10s %s\n", j.Title, j.Summary)
+	}
 	_, err := io.WriteString(out, b.String())
 	return err
 }
@@ -116,6 +119,16 @@ type statusJSON struct {
 	Encoding      *encodingJSON `json:"encoding,omitempty"`
 	Disks         []diskJSON    `json:"disks,omitempty"`
 	RoomBytes     uint64        `json:"roomBytes,omitempty"`
+	Jobs          []jobJSON     `json:"jobs,omitempty"`
+}
+
+type jobJSON struct {
+	Job      string    `json:"job"`
+	Title    string    `json:"title"`
+	Summary  string    `json:"summary"`
+	Complete time.Time `json:"complete,omitzero"`
+	Waiting  uint64    `json:"waiting"`
+	Failed   uint64    `json:"failed"`
 }
 
 type problemJSON struct {
@@ -142,6 +155,9 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		Encoding:      encodingJSONOf(s.Encoding),
 		Disks:         disksJSONOf(s.Disks),
 		RoomBytes:     s.RoomBytes,
+	}
+	for _, j := range s.Jobs {
+		out.Jobs = append(out.Jobs, jobJSON{j.Job, j.Title, j.Summary(), j.Complete, j.Waiting, j.Failed})
 	}
 	for _, p := range s.Problems {
 		severity := "WARNING"

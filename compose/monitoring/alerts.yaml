@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "Much of a bucket was deleted or overwritten"
           description: "ozone admin status names the bucket and the user. If it was not intended, run ozone undo BUCKET."
+      - alert: OzoneCopyBehind
+        expr: ozone_om_late_jobs > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup or a replication has fallen behind"
+          description: "ozone admin status says which one, how far, and why."
       - alert: OzoneClockWrong
         expr: ozone_om_clock_good == 0
         for: 5m

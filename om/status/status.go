@@ -48,6 +48,7 @@ type Facts struct {
 	Unreadable  []string                 // access keys whose secrets cannot be decrypted
 	DisksNamed  bool                     // the store is on several disks of one machine, and names lost ones itself
 	Reported    []*ompb.Problem          // by other servers
+	Jobs        []*ompb.JobStatus
 
 	MassChanges  []string // recent deletions and overwrites of much of a bucket
 	Past         uint64   // bytes of all past versions
@@ -73,7 +74,7 @@ const maxItems = 20
 func Assess(f *Facts) *ompb.ClusterStatus {
 	s := &ompb.ClusterStatus{
 		Objects: f.Objects, ObjectBytes: f.Stored, Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
-		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past,
+		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs,
 	}
 	for _, n := range f.Datanodes {
 		if n.Health != fleet.Dead {
@@ -98,7 +99,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 			s.Problems = append(s.Problems, p)
 		}
 	}
-	s.Problems = merge(s.Problems, f.Reported)
+	s.Problems = merge(merge(s.Problems, jobProblems(f)), f.Reported)
 	if p := unconfirmedRedundancy(f); p != nil && len(s.Problems) == 0 { // other problems are usually its cause
 		s.Problems = append(s.Problems, p)
 	}

@@ -445,6 +445,7 @@ type Request struct {
 	//	*Request_AdoptDatanodes
 	//	*Request_GetStatus
 	//	*Request_ReportProblems
+	//	*Request_LeaseJob
 	//	*Request_ChangeDisks
 	//	*Request_ResumeFromCopy
 	//	*Request_SetFeatureLevel
@@ -1249,6 +1250,15 @@ func (x *Request) GetReportProblems() *ReportProblems {
 	return nil
 }
 
+func (x *Request) GetLeaseJob() *LeaseJob {
+	if x != nil {
+		if x, ok := x.Op.(*Request_LeaseJob); ok {
+			return x.LeaseJob
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetChangeDisks() *ChangeDisks {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ChangeDisks); ok {
@@ -1734,6 +1744,10 @@ type Request_ReportProblems struct {
 	ReportProblems *ReportProblems `protobuf:"bytes,187,opt,name=report_problems,json=reportProblems,proto3,oneof"`
 }
 
+type Request_LeaseJob struct {
+	LeaseJob *LeaseJob `protobuf:"bytes,200,opt,name=lease_job,json=leaseJob,proto3,oneof"`
+}
+
 type Request_ChangeDisks struct {
 	ChangeDisks *ChangeDisks `protobuf:"bytes,450,opt,name=change_disks,json=changeDisks,proto3,oneof"`
 }
@@ -1964,6 +1978,8 @@ func (*Request_GetStatus) isRequest_Op() {}
 
 func (*Request_ReportProblems) isRequest_Op() {}
 
+func (*Request_LeaseJob) isRequest_Op() {}
+
 func (*Request_ChangeDisks) isRequest_Op() {}
 
 func (*Request_ResumeFromCopy) isRequest_Op() {}
@@ -2106,6 +2122,7 @@ type Response struct {
 	//	*Response_Iam
 	//	*Response_Usage
 	//	*Response_Status
+	//	*Response_JobLease
 	//	*Response_Adoption
 	//	*Response_UndoPlan
 	//	*Response_Accidents
@@ -2433,6 +2450,15 @@ func (x *Response) GetStatus() *ClusterStatus {
 	return nil
 }
 
+func (x *Response) GetJobLease() *JobLease {
+	if x != nil {
+		if x, ok := x.Result.(*Response_JobLease); ok {
+			return x.JobLease
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetAdoption() *Adoption {
 	if x != nil {
 		if x, ok := x.Result.(*Response_Adoption); ok {
@@ -2629,6 +2655,10 @@ type Response_Status struct {
 	Status *ClusterStatus `protobuf:"bytes,183,opt,name=status,proto3,oneof"`
 }
 
+type Response_JobLease struct {
+	JobLease *JobLease `protobuf:"bytes,200,opt,name=job_lease,json=jobLease,proto3,oneof"`
+}
+
 type Response_Adoption struct {
 	Adoption *Adoption `protobuf:"bytes,360,opt,name=adoption,proto3,oneof"`
 }
@@ -2720,6 +2750,8 @@ func (*Response_Iam) isResponse_Result() {}
 func (*Response_Usage) isResponse_Result() {}
 
 func (*Response_Status) isResponse_Result() {}
+
+func (*Response_JobLease) isResponse_Result() {}
 
 func (*Response_Adoption) isResponse_Result() {}
 
@@ -11256,6 +11288,7 @@ type ClusterStatus struct {
 	Copies        uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`                        // copies and repairs of containers in progress
 	CopyBytes     uint64                 `protobuf:"varint,13,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"` // estimated bytes of these
 	Encoding      *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Jobs          []*JobStatus           `protobuf:"bytes,201,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	PastBytes     uint64                 `protobuf:"varint,420,opt,name=past_bytes,json=pastBytes,proto3" json:"past_bytes,omitempty"` // sizes of the past versions of all buckets, without replicas
 	// Only a store on several disks of one machine has the next two.
 	Disks         []*StoreDisk `protobuf:"bytes,450,rep,name=disks,proto3" json:"disks,omitempty"`
@@ -11388,6 +11421,13 @@ func (x *ClusterStatus) GetCopyBytes() uint64 {
 func (x *ClusterStatus) GetEncoding() *EncodingReport {
 	if x != nil {
 		return x.Encoding
+	}
+	return nil
+}
+
+func (x *ClusterStatus) GetJobs() []*JobStatus {
+	if x != nil {
+		return x.Jobs
 	}
 	return nil
 }
@@ -18231,7 +18271,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\"\xf47\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x0fompb/jobs.proto\"\xb28\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18350,7 +18390,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fadopt_datanodes\x18\xe8\x02 \x01(\v2\x18.ozone.om.AdoptDatanodesB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0eadoptDatanodes\x12?\n" +
 	"\n" +
 	"get_status\x18\xb7\x01 \x01(\v2\x13.ozone.om.GetStatusB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\tgetStatus\x12N\n" +
-	"\x0freport_problems\x18\xbb\x01 \x01(\v2\x18.ozone.om.ReportProblemsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0ereportProblems\x12C\n" +
+	"\x0freport_problems\x18\xbb\x01 \x01(\v2\x18.ozone.om.ReportProblemsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0ereportProblems\x12<\n" +
+	"\tlease_job\x18\xc8\x01 \x01(\v2\x12.ozone.om.LeaseJobB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\bleaseJob\x12C\n" +
 	"\fchange_disks\x18\xc2\x03 \x01(\v2\x15.ozone.om.ChangeDisksB\x06\x82\xb5\x18\x02\b\x04H\x00R\vchangeDisks\x12M\n" +
 	"\x10resume_from_copy\x18\x82\x01 \x01(\v2\x18.ozone.om.ResumeFromCopyB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0eresumeFromCopy\x12P\n" +
 	"\x11set_feature_level\x18\xb4\x01 \x01(\v2\x19.ozone.om.SetFeatureLevelB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0fsetFeatureLevel\x12=\n" +
@@ -18397,7 +18438,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xaf\x0f\n" +
+	"\x05LOCAL\x10\x05\"\xe3\x0f\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -18432,7 +18473,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fmissing_objects\x18x \x01(\v2\x18.ozone.om.MissingObjectsH\x00R\x0emissingObjects\x12'\n" +
 	"\x03iam\x18\xaa\x01 \x01(\v2\x12.ozone.om.IAMStateH\x00R\x03iam\x12(\n" +
 	"\x05usage\x18\xb4\x01 \x01(\v2\x0f.ozone.om.UsageH\x00R\x05usage\x122\n" +
-	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x121\n" +
+	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x122\n" +
+	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x121\n" +
 	"\badoption\x18\xe8\x02 \x01(\v2\x12.ozone.om.AdoptionH\x00R\badoption\x122\n" +
 	"\tundo_plan\x18\xdc\x01 \x01(\v2\x12.ozone.om.UndoPlanH\x00R\bundoPlan\x127\n" +
 	"\taccidents\x18\xd6\x03 \x01(\v2\x16.ozone.om.AccidentListH\x00R\taccidents\x127\n" +
@@ -19309,7 +19351,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tListNodes\"4\n" +
 	"\bNodeList\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"\v\n" +
-	"\tGetStatus\"\xcd\x04\n" +
+	"\tGetStatus\"\xf7\x04\n" +
 	"\rClusterStatus\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12!\n" +
@@ -19328,7 +19370,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06copies\x18\f \x01(\rR\x06copies\x12\x1d\n" +
 	"\n" +
 	"copy_bytes\x18\r \x01(\x04R\tcopyBytes\x125\n" +
-	"\bencoding\x18\xc8\x01 \x01(\v2\x18.ozone.om.EncodingReportR\bencoding\x12\x1e\n" +
+	"\bencoding\x18\xc8\x01 \x01(\v2\x18.ozone.om.EncodingReportR\bencoding\x12(\n" +
+	"\x04jobs\x18\xc9\x01 \x03(\v2\x13.ozone.om.JobStatusR\x04jobs\x12\x1e\n" +
 	"\n" +
 	"past_bytes\x18\xa4\x03 \x01(\x04R\tpastBytes\x12*\n" +
 	"\x05disks\x18\xc2\x03 \x03(\v2\x13.ozone.om.StoreDiskR\x05disks\x12\x1e\n" +
@@ -20175,13 +20218,16 @@ var file_ompb_om_proto_goTypes = []any{
 	nil,                               // 213: ozone.om.ReplicationReport.SamplesEntry
 	nil,                               // 214: ozone.om.EncodingReport.WaitingForEntry
 	nil,                               // 215: ozone.om.EncodingReport.BySchemeEntry
-	(*commonpb.Error)(nil),            // 216: ozone.common.Error
-	(*commonpb.Block)(nil),            // 217: ozone.common.Block
-	(*commonpb.Node)(nil),             // 218: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 219: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 220: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 221: ozone.datanode.ContainerState
-	(*descriptorpb.FieldOptions)(nil), // 222: google.protobuf.FieldOptions
+	(*LeaseJob)(nil),                  // 216: ozone.om.LeaseJob
+	(*commonpb.Error)(nil),            // 217: ozone.common.Error
+	(*JobLease)(nil),                  // 218: ozone.om.JobLease
+	(*commonpb.Block)(nil),            // 219: ozone.common.Block
+	(*commonpb.Node)(nil),             // 220: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 221: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 222: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 223: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 224: ozone.om.JobStatus
+	(*descriptorpb.FieldOptions)(nil), // 225: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	9,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20257,299 +20303,302 @@ var file_ompb_om_proto_depIdxs = []int32{
 	125, // 70: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	108, // 71: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	114, // 72: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	111, // 73: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	124, // 74: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	145, // 75: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	122, // 76: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	169, // 77: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	166, // 78: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	174, // 79: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	176, // 80: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	178, // 81: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	179, // 82: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	180, // 83: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	181, // 84: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	182, // 85: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	183, // 86: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	184, // 87: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	188, // 88: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	191, // 89: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	194, // 90: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	195, // 91: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	196, // 92: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	197, // 93: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 94: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	216, // 95: ozone.om.Response.error:type_name -> ozone.common.Error
-	13,  // 96: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	14,  // 97: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	20,  // 98: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	40,  // 99: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	51,  // 100: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	54,  // 101: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	59,  // 102: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	56,  // 103: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 104: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	67,  // 105: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	70,  // 106: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	72,  // 107: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	76,  // 108: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	78,  // 109: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	107, // 110: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	103, // 111: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 112: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	146, // 113: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	151, // 114: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 115: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	83,  // 116: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	88,  // 117: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	93,  // 118: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	116, // 119: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 120: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	162, // 121: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	97,  // 122: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	157, // 123: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	21,  // 124: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	109, // 125: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	126, // 126: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	170, // 127: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	167, // 128: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	175, // 129: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	177, // 130: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	186, // 131: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	185, // 132: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	189, // 133: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	21,  // 134: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	13,  // 135: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	29,  // 136: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 137: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	15,  // 138: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	15,  // 139: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 140: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 141: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 142: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	28,  // 143: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	202, // 144: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	21,  // 145: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	165, // 146: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	193, // 147: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	15,  // 148: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	23,  // 149: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	23,  // 150: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	30,  // 151: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	15,  // 152: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 153: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 154: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 155: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	28,  // 156: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 157: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	32,  // 158: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	187, // 159: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	203, // 160: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	15,  // 161: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 162: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	204, // 163: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	37,  // 164: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
-	37,  // 165: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
-	39,  // 166: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	20,  // 167: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	205, // 168: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	206, // 169: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	207, // 170: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	42,  // 171: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	201, // 172: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	41,  // 173: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	42,  // 174: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	217, // 175: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	43,  // 176: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	29,  // 177: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	46,  // 178: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	47,  // 179: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	45,  // 180: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	15,  // 181: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	41,  // 182: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	42,  // 183: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	217, // 184: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	48,  // 185: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	29,  // 186: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	46,  // 187: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	47,  // 188: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	15,  // 189: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	164, // 190: ozone.om.GetKey.at:type_name -> ozone.om.At
-	44,  // 191: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	20,  // 192: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	208, // 193: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	218, // 194: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	219, // 195: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	15,  // 196: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 197: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	44,  // 198: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	15,  // 199: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	44,  // 200: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	15,  // 201: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	58,  // 202: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	48,  // 203: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	60,  // 204: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	216, // 205: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	15,  // 206: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	48,  // 207: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 208: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	48,  // 209: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	41,  // 210: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	29,  // 211: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	46,  // 212: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	47,  // 213: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	42,  // 214: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	164, // 215: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	15,  // 216: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	48,  // 217: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	48,  // 218: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 219: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	209, // 220: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	15,  // 221: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	29,  // 222: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	15,  // 223: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	46,  // 224: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	15,  // 225: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	41,  // 226: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	29,  // 227: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	46,  // 228: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	47,  // 229: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	41,  // 230: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	20,  // 231: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	44,  // 232: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	29,  // 233: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	46,  // 234: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	47,  // 235: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	15,  // 236: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 237: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	42,  // 238: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	217, // 239: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	42,  // 240: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	217, // 241: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	15,  // 242: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	70,  // 243: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	67,  // 244: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	15,  // 245: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	43,  // 246: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	48,  // 247: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	42,  // 248: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	42,  // 249: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	15,  // 250: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 251: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	67,  // 252: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	1,   // 253: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
-	79,  // 254: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	220, // 255: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	218, // 256: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	219, // 257: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	220, // 258: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	220, // 259: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	217, // 260: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	221, // 261: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	84,  // 262: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	219, // 263: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	221, // 264: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 265: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	89,  // 266: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	218, // 267: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	91,  // 268: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	210, // 269: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	100, // 270: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	211, // 271: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	212, // 272: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	213, // 273: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	100, // 274: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	92,  // 275: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	94,  // 276: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	95,  // 277: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	95,  // 278: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	95,  // 279: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	95,  // 280: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	214, // 281: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	215, // 282: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	98,  // 283: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	220, // 284: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	2,   // 285: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	100, // 286: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	83,  // 287: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	218, // 288: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	105, // 289: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	104, // 290: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	113, // 291: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	112, // 292: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	94,  // 293: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	110, // 294: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	3,   // 295: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	113, // 296: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 297: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	4,   // 298: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 299: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	219, // 300: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	221, // 301: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	218, // 302: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	219, // 303: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
-	219, // 304: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 305: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	220, // 306: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 307: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 308: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	5,   // 309: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 310: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 311: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 312: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 313: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	41,  // 314: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	15,  // 315: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 316: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 317: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 318: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 319: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 320: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	15,  // 321: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 322: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 323: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 324: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 325: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 326: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	173, // 327: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	44,  // 328: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	216, // 329: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	15,  // 330: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 331: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	216, // 332: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	15,  // 333: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	15,  // 334: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 335: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	15,  // 336: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 337: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 338: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 339: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 340: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	15,  // 341: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 342: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 343: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 344: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	44,  // 345: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	44,  // 346: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	15,  // 347: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 348: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	16,  // 349: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 350: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 351: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	15,  // 352: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 353: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	20,  // 354: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	52,  // 355: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	99,  // 356: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	95,  // 357: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	222, // 358: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	222, // 359: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	7,   // 360: ozone.om.operation:type_name -> ozone.om.Operation
-	361, // [361:361] is the sub-list for method output_type
-	361, // [361:361] is the sub-list for method input_type
-	360, // [360:361] is the sub-list for extension type_name
-	358, // [358:360] is the sub-list for extension extendee
-	0,   // [0:358] is the sub-list for field type_name
+	216, // 73: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	111, // 74: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	124, // 75: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	145, // 76: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	122, // 77: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	169, // 78: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	166, // 79: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	174, // 80: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	176, // 81: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	178, // 82: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	179, // 83: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	180, // 84: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	181, // 85: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	182, // 86: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	183, // 87: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	184, // 88: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	188, // 89: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	191, // 90: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	194, // 91: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	195, // 92: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	196, // 93: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	197, // 94: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 95: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	217, // 96: ozone.om.Response.error:type_name -> ozone.common.Error
+	13,  // 97: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	14,  // 98: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	20,  // 99: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	40,  // 100: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	51,  // 101: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	54,  // 102: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	59,  // 103: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	56,  // 104: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 105: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	67,  // 106: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	70,  // 107: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	72,  // 108: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	76,  // 109: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	78,  // 110: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	107, // 111: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	103, // 112: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 113: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	146, // 114: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	151, // 115: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 116: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	83,  // 117: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	88,  // 118: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	93,  // 119: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	116, // 120: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 121: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	162, // 122: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	97,  // 123: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	157, // 124: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	21,  // 125: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	109, // 126: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	218, // 127: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	126, // 128: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	170, // 129: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	167, // 130: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	175, // 131: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	177, // 132: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	186, // 133: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	185, // 134: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	189, // 135: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	21,  // 136: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	13,  // 137: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	29,  // 138: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 139: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	15,  // 140: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	15,  // 141: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 142: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 143: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 144: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	28,  // 145: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	202, // 146: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	21,  // 147: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	165, // 148: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	193, // 149: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	15,  // 150: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	23,  // 151: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	23,  // 152: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	30,  // 153: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	15,  // 154: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 155: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 156: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 157: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	28,  // 158: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 159: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	32,  // 160: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	187, // 161: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	203, // 162: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	15,  // 163: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 164: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	204, // 165: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	37,  // 166: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
+	37,  // 167: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
+	39,  // 168: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	20,  // 169: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	205, // 170: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	206, // 171: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	207, // 172: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	42,  // 173: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	201, // 174: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	41,  // 175: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	42,  // 176: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	219, // 177: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	43,  // 178: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	29,  // 179: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	46,  // 180: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	47,  // 181: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	45,  // 182: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	15,  // 183: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	41,  // 184: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	42,  // 185: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	219, // 186: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	48,  // 187: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	29,  // 188: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	46,  // 189: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	47,  // 190: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	15,  // 191: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	164, // 192: ozone.om.GetKey.at:type_name -> ozone.om.At
+	44,  // 193: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	20,  // 194: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	208, // 195: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	220, // 196: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	221, // 197: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	15,  // 198: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 199: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	44,  // 200: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	15,  // 201: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	44,  // 202: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	15,  // 203: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	58,  // 204: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	48,  // 205: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	60,  // 206: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	217, // 207: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	15,  // 208: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	48,  // 209: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 210: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	48,  // 211: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	41,  // 212: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	29,  // 213: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	46,  // 214: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	47,  // 215: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	42,  // 216: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	164, // 217: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	15,  // 218: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	48,  // 219: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	48,  // 220: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 221: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	209, // 222: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	15,  // 223: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	29,  // 224: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	15,  // 225: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	46,  // 226: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	15,  // 227: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	41,  // 228: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	29,  // 229: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	46,  // 230: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	47,  // 231: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	41,  // 232: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	20,  // 233: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	44,  // 234: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	29,  // 235: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	46,  // 236: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	47,  // 237: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	15,  // 238: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 239: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	42,  // 240: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	219, // 241: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	42,  // 242: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	219, // 243: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	15,  // 244: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	70,  // 245: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	67,  // 246: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	15,  // 247: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	43,  // 248: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	48,  // 249: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	42,  // 250: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	42,  // 251: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	15,  // 252: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 253: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	67,  // 254: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	1,   // 255: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
+	79,  // 256: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	222, // 257: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	220, // 258: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	221, // 259: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	222, // 260: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	222, // 261: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	219, // 262: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	223, // 263: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	84,  // 264: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	221, // 265: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	223, // 266: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 267: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	89,  // 268: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	220, // 269: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	91,  // 270: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	210, // 271: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	100, // 272: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	211, // 273: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	212, // 274: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	213, // 275: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	100, // 276: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	92,  // 277: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	94,  // 278: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	95,  // 279: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	95,  // 280: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	95,  // 281: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	95,  // 282: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	214, // 283: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	215, // 284: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	98,  // 285: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	222, // 286: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	2,   // 287: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	100, // 288: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	83,  // 289: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	220, // 290: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	105, // 291: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	104, // 292: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	113, // 293: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	112, // 294: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	94,  // 295: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	224, // 296: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	110, // 297: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	3,   // 298: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	113, // 299: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 300: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	4,   // 301: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 302: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	221, // 303: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	223, // 304: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	220, // 305: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	221, // 306: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
+	221, // 307: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	140, // 308: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	222, // 309: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	141, // 310: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	146, // 311: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	5,   // 312: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	154, // 313: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	153, // 314: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	153, // 315: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	159, // 316: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	41,  // 317: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	15,  // 318: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	160, // 319: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	187, // 320: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 321: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	167, // 322: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	168, // 323: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	15,  // 324: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	164, // 325: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	164, // 326: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	172, // 327: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	171, // 328: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	171, // 329: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	173, // 330: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	44,  // 331: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	217, // 332: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	15,  // 333: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 334: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	217, // 335: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	15,  // 336: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	15,  // 337: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 338: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	15,  // 339: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 340: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 341: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 342: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 343: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	15,  // 344: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 345: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 346: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 347: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	44,  // 348: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	44,  // 349: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	15,  // 350: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 351: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	16,  // 352: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 353: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 354: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	15,  // 355: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 356: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	20,  // 357: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	52,  // 358: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	99,  // 359: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	95,  // 360: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	225, // 361: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	225, // 362: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	7,   // 363: ozone.om.operation:type_name -> ozone.om.Operation
+	364, // [364:364] is the sub-list for method output_type
+	364, // [364:364] is the sub-list for method input_type
+	363, // [363:364] is the sub-list for extension type_name
+	361, // [361:363] is the sub-list for extension extendee
+	0,   // [0:361] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -20557,6 +20606,7 @@ func file_ompb_om_proto_init() {
 	if File_ompb_om_proto != nil {
 		return
 	}
+	file_ompb_jobs_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_CreateVolume)(nil),
 		(*Request_DeleteVolume)(nil),
@@ -20631,6 +20681,7 @@ func file_ompb_om_proto_init() {
 		(*Request_AdoptDatanodes)(nil),
 		(*Request_GetStatus)(nil),
 		(*Request_ReportProblems)(nil),
+		(*Request_LeaseJob)(nil),
 		(*Request_ChangeDisks)(nil),
 		(*Request_ResumeFromCopy)(nil),
 		(*Request_SetFeatureLevel)(nil),
@@ -20684,6 +20735,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Iam)(nil),
 		(*Response_Usage)(nil),
 		(*Response_Status)(nil),
+		(*Response_JobLease)(nil),
 		(*Response_Adoption)(nil),
 		(*Response_UndoPlan)(nil),
 		(*Response_Accidents)(nil),

@@ -14,7 +14,7 @@ export async function overviewPage(app, _, signal) {
   const show = ([cluster, buckets]) => {
     const choose = value => { ofDay = value; show([cluster, buckets]); };
     replace(content, [summary(cluster.Status), tiles(cluster, buckets),
-      buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), storage(cluster.Status.Encoding), largest(app, buckets),
+      buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), jobs(cluster.Status), storage(cluster.Status.Encoding), largest(app, buckets),
       cluster.Status.Disks ? disks(app, cluster.Status.Disks, update) : servers(cluster)].filter(Boolean));
   };
   const update = () => read().then(show, error => {
@@ -59,6 +59,15 @@ function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {
 
 const tile = (title, value, unit, ...more) =>
   h('section', { class: 'card' }, h('h2', {}, title), h('p', { class: 'value' }, value, ' ', h('small', {}, unit)), more);
+
+/** Returns how far the backup and the replications are. */
+function jobs({ Jobs: all }) {
+  return all && h('section', {}, h('h2', {}, 'Copies in other places'), h('div', { class: 'card' }, h('table', { class: 'list flow' },
+    h('thead', {}, h('tr', {}, h('th', {}, 'Job'), h('th', {}, 'Complete up to'), h('th', {}, 'Details'))),
+    h('tbody', {}, all.map(j => h('tr', {}, h('td', { class: 'name' }, icon('server'), j.Title),
+      h('td', { class: j.Late || j.Failed ? 'warn' : 'good' }, new Date(j.Complete).getFullYear() > 2000 ? time(new Date(j.Complete)) : 'Nothing yet'),
+      h('td', {}, h('bdi', {}, [j.Text, j.Waiting && `${j.Waiting} waiting`, j.Failed && `${j.Failed} failed`, j.Error].filter(Boolean).join('; ')))))))));
+}
 
 /** Returns how much is replicated and encoded, if erasure coding is used. */
 function storage({ Replicated, Waiting, Encoded, Degraded, SavedBytes, ByScheme }) {

@@ -1,0 +1,184 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// JobReport says how far a job is, for the status, the metrics and the alerts.
+type JobReport struct {
+	Title           string        // of the kind of job, such as "Backup"
+	Text            string        // what the status says besides the fields below
+	Complete        time.Time     // everything before it is done; zero: unknown, or nothing is complete yet
+	LateAfter       time.Duration // the status warns when Complete is older
+	Waiting, Failed uint64        // items; the status warns if any have failed
+	Error           string        // the last one, if it still matters
+}
+
+// JobStatus is the last report of a job.
+type JobStatus struct {
+	Job string
+	JobReport
+	Running bool // somebody has its lease
+	Late    bool
+}
+
+// ErrJobLeaseLost says that work was stopped because its lease could not be renewed.
+var ErrJobLeaseLost = errors.New("the lease on the job could not be renewed")
+
+const (
+	askForJobEvery = time.Second
+	jobRenewals    = 5    // in each period; the work is stopped one such step before the period ends
+	maxReportText  = 1000 // bytes
+)
+
+// RunWithLease waits until this client has the lease on a job, calls work once, and gives the lease back. Nobody else
+// has the lease until some seconds after the context of work has ended. Its Err method looks at the clock, so it also
+// tells a process that was frozen. report is called every few seconds, concurrently with work, and at the end.
+//
+// It returns the error of work, or ErrJobLeaseLost. It waits while om is unavailable, but not if om refuses.
+func (c *Client) RunWithLease(ctx context.Context, job string, report func() JobReport,
+	work func(context.Context) error) error {
+	l := &jobLease{c: c, job: job, report: report}
+	period, err := l.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	l.Context, l.cancel = context.WithCancelCause(ctx)
+	// The lease is renewed until work has returned, also if ctx has ended before.
+	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		l.renew(renewing, period/jobRenewals)
+	}()
+	err = work(l)
+	stop()
+	<-stopped
+	l.cancel(nil)
+	if errors.Is(context.Cause(l.Context), ErrJobLeaseLost) {
+		return ErrJobLeaseLost
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), askForJobEvery)
+	defer cancel()
+	_, _ = l.ask(last, &ompb.LeaseJob{Held: true, Release: true}) // otherwise the lease ends by itself
+	return err
+}
+
+// jobLease is one tenure of a job, and the context of its work.
+type jobLease struct {
+	context.Context
+	cancel      context.CancelCauseFunc
+	c           *Client
+	job, holder string
+	report      func() JobReport
+	until       atomic.Pointer[time.Time] // when the work must stop
+}
+
+func (l *jobLease) Err() error {
+	if time.Now().After(*l.until.Load()) {
+		l.cancel(ErrJobLeaseLost)
+	}
+	return l.Context.Err()
+}
+
+func (l *jobLease) acquire(ctx context.Context) (period time.Duration, err error) {
+	l.holder = rand.Text()
+	for {
+		limited, cancel := context.WithTimeout(ctx, 3*askForJobEvery) // a later lease would be nearly over
+		period, err = l.ask(limited, &ompb.LeaseJob{})
+		cancel()
+		if period > 0 {
+			return period, nil
+		}
+		for _, refusal := range []error{ozerr.InvalidArgument, ozerr.InvalidRequest, ozerr.NotSupported,
+			ozerr.PermissionDenied} {
+			if errors.Is(err, refusal) {
+				return 0, fmt.Errorf("ask for the job %s: %w", l.job, err)
+			}
+		}
+		if !ticks.Sleep(ctx, askForJobEvery) {
+			return 0, ctx.Err()
+		}
+	}
+}
+
+// renew renews the lease until ctx ends, or ends the work.
+func (l *jobLease) renew(ctx context.Context, step time.Duration) {
+	for wait := step; ticks.Sleep(ctx, min(wait, time.Until(*l.until.Load()))); {
+		left := time.Until(*l.until.Load())
+		if left <= 0 {
+			l.cancel(ErrJobLeaseLost)
+			return
+		}
+		limited, cancel := context.WithTimeout(ctx, min(left, step))
+		period, err := l.ask(limited, &ompb.LeaseJob{Held: true})
+		cancel()
+		if wait = step; err != nil {
+			wait = step / 10
+		} else if period == 0 {
+			l.cancel(ErrJobLeaseLost)
+			return
+		}
+	}
+}
+
+// ask sends a request with the current report. It returns the period of the lease, 0 without one.
+func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, error) {
+	r := l.report()
+	short := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxReportText)], "?") }
+	op.Job, op.Holder, op.OwnProcess = l.job, l.holder, l.c.cfg.OwnsOM
+	op.Report = &ompb.JobReport{Title: r.Title, Text: short(r.Text), LateAfterNs: int64(r.LateAfter),
+		Waiting: r.Waiting, Failed: r.Failed, Error: short(r.Error)}
+	if !r.Complete.IsZero() {
+		op.Report.AgeNs = new(int64(time.Since(r.Complete)))
+	}
+	asked := time.Now()
+	resp, err := l.c.submit(ctx, ompb.New(op))
+	period := time.Duration(resp.GetJobLease().GetPeriodNs())
+	if period > 0 {
+		l.until.Store(new(asked.Add(period - period/jobRenewals)))
+	}
+	return period, err
+}
+
+func jobStatusFrom(j *ompb.JobStatus) JobStatus {
+	r := j.GetReport()
+	out := JobStatus{Job: j.Job, Running: j.Running, Late: j.Late, JobReport: JobReport{
+		Title: r.GetTitle(), Text: r.GetText(), LateAfter: time.Duration(r.GetLateAfterNs()),
+		Waiting: r.GetWaiting(), Failed: r.GetFailed(), Error: r.GetError(),
+	}}
+	if r != nil && r.AgeNs != nil {
+		out.Complete = time.Now().Add(-time.Duration(r.GetAgeNs()))
+	}
+	return out
+}
+
+// Summary returns one line about the job.
+func (j JobStatus) Summary() string {
+	parts := []string{"nothing is complete yet"}
+	if !j.Complete.IsZero() {
+		parts[0] = fmt.Sprintf("complete up to %s ago", time.Since(j.Complete).Round(time.Second))
+	}
+	if j.Waiting > 0 {
+		parts = append(parts, fmt.Sprintf("%d waiting", j.Waiting))
+	}
+	if j.Failed > 0 {
+		parts = append(parts, fmt.Sprintf("%d failed", j.Failed))
+	}
+	for _, more := range []string{j.Text, j.Error} {
+		if more != "" {
+			parts = append(parts, more)
+		}
+	}
+	return strings.Join(parts, "; ")
+}

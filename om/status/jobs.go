@@ -1,0 +1,34 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// jobProblems returns a problem for each job that has fallen behind, or cannot do all of its work.
+func jobProblems(f *Facts) (all []*ompb.Problem) {
+	for _, j := range f.Jobs {
+		r := j.Report
+		title, item := r.Title+" has fallen behind", j.Job+": nothing is complete yet"
+		if r.AgeNs != nil {
+			item = fmt.Sprintf("%s: complete up to %s ago", j.Job, time.Duration(r.GetAgeNs()).Round(time.Second))
+		}
+		if r.Failed > 0 {
+			title, item = r.Title+" is incomplete", fmt.Sprintf("%s; %d failed", item, r.Failed)
+		} else if !j.Late {
+			continue
+		}
+		if !j.Running {
+			item += "; no gateway works on it"
+		}
+		if r.Error != "" {
+			item += "; " + r.Error
+		}
+		all = append(all, warning(title, "What has not been copied would be lost with this store.",
+			"Remove the cause that is named above, and make sure that a gateway runs. The work then goes on by itself.",
+			[]string{item}))
+	}
+	return all
+}
