@@ -41,12 +41,14 @@ type smallStore struct {
 	root s3gtest.Signer
 }
 
-func withSmallStore(t *testing.T, test func(*smallStore)) {
+func withSmallStore(t *testing.T, test func(*smallStore)) { withStoreOf(t, smallDisk, test) }
+
+func withStoreOf(t *testing.T, capacity int64, test func(*smallStore)) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		c := &cluster{t: t, net: simnet.New(), root: testenv.FastTempDir(t), began: time.Now(), oms: oms[:1],
 			dirs: map[string]string{}, running: map[string]*process{},
-			disks: map[string]*disk{"dn1": {files: vfstest.NewMem(smallDisk)}}}
+			disks: map[string]*disk{"dn1": {files: vfstest.NewMem(capacity)}}}
 		s := &smallStore{cluster: c, root: s3gtest.Signer{AccessKey: "root", Secret: "root-secret"}}
 		keyFile := filepath.Join(c.root, "admin.key")
 		var err error
@@ -54,7 +56,7 @@ func withSmallStore(t *testing.T, test func(*smallStore)) {
 		c.must(err)
 		c.changeOM = func(cfg *om.Config) {
 			cfg.Secure, cfg.AdminKeyFile = true, keyFile
-			cfg.Blocks.Replication, cfg.Blocks.MinFree, cfg.Lifecycle.Day = 1, 2*objectSize, 10*time.Second
+			cfg.Blocks.Replication, cfg.Blocks.MinFree, cfg.Lifecycle.Day = 1, uint64(capacity/smallDisk*2*objectSize), 10*time.Second
 		}
 		c.changeGateway = func(cfg *s3g.Config) {
 			cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, s.root.AccessKey, s.root.Secret
@@ -75,6 +77,21 @@ func (s *smallStore) switchOn() {
 }
 
 func (s *smallStore) switchOff() { s.stop("s3g1", "dn1", "om1") }
+
+// pass lets a long time pass. The servers are off meanwhile, because their idle hours take long to simulate.
+func (s *smallStore) pass(d time.Duration) {
+	time.Sleep(2 * time.Second)
+	s.switchOff()
+	time.Sleep(d)
+	s.switchOn()
+}
+
+// moment returns a time after all that was done, and before all that follows.
+func moment() string {
+	time.Sleep(2 * time.Second)
+	defer time.Sleep(2 * time.Second)
+	return time.Now().UTC().Format(time.RFC3339)
+}
 
 // do sends a request such as "PUT /bucket/key", and returns the status and the body.
 func (s *smallStore) do(who s3gtest.Signer, op, body string, header ...string) (int, string) {
@@ -132,7 +149,11 @@ func (s *smallStore) user(action string) s3gtest.Signer {
 func (s *smallStore) fill(who s3gtest.Signer, bucket string) {
 	s.t.Helper()
 	for i := 0; ; i++ {
-		status, body := s.do(who, fmt.Sprintf("PUT /%s/junk-%d", bucket, i), content(0))
+		op := fmt.Sprintf("PUT /%s/junk-%d", bucket, i)
+		status, body := s.do(who, op, content(0))
+		if status == http.StatusServiceUnavailable { // it has waited for space that is being freed; SDKs try again
+			status, body = s.do(who, op, content(0))
+		}
 		if status == http.StatusInsufficientStorage && strings.Contains(body, "purge-history") {
 			return
 		}
@@ -143,7 +164,7 @@ func (s *smallStore) fill(who s3gtest.Signer, bucket string) {
 }
 
 // attack does all that it can to the objects of the bucket "data". Many of its requests are refused.
-func (s *smallStore) attack(thief s3gtest.Signer, objects int, elsewhere bool) {
+func (s *smallStore) attack(thief s3gtest.Signer, objects int) {
 	try := func(op, body string, header ...string) { s.do(thief, op, body, header...) }
 	try("PUT /data?ozone-history", `{"WindowSeconds":0}`)
 	try("PUT /data?ozone-history", `{"WindowSeconds":1,"Hourly":1}`)
@@ -172,10 +193,8 @@ func (s *smallStore) attack(thief s3gtest.Signer, objects int, elsewhere bool) {
 	time.Sleep(30 * time.Second)
 	s.ok(thief, "DELETE /data?lifecycle", "")
 	s.fill(thief, "data")
-	if elsewhere {
-		s.ok(thief, "PUT /data-2", "")
-		s.fill(thief, "data-2")
-	}
+	s.ok(thief, "PUT /data-2", "")
+	s.fill(thief, "data-2")
 	for i := range smallDisk / objectSize {
 		s.ok(thief, fmt.Sprint("DELETE /data/junk-", i), "")
 	}
@@ -186,34 +205,36 @@ func (s *smallStore) attack(thief s3gtest.Signer, objects int, elsewhere bool) {
 	time.Sleep(time.Minute)
 }
 
-// A stolen key cannot destroy yesterday's data, and within its own bucket not even those that were just imported.
+// A stolen key cannot destroy yesterday's data, even if the attack goes on until the end of the day.
 func TestStolenKey(t *testing.T) {
 	for _, action := range []string{"s3:*", "*"} {
-		for _, c := range []struct {
-			percent   int
-			yesterday bool
-		}{{30, true}, {50, true}, {80, true}, {50, false}} {
-			t.Run(fmt.Sprint(action, c), func(t *testing.T) {
-				withSmallStore(t, func(s *smallStore) { s.surviveAttack(action, c.percent/2, c.yesterday) })
+		for _, percent := range []int{30, 50, 80} {
+			t.Run(fmt.Sprint(action, percent), func(t *testing.T) {
+				withSmallStore(t, func(s *smallStore) { s.surviveAttack(action, percent/2) })
 			})
 		}
 	}
 }
 
-func (s *smallStore) surviveAttack(action string, objects int, yesterday bool) {
+func (s *smallStore) surviveAttack(action string, objects int) {
 	thief := s.user(action)
 	s.ok(s.root, "PUT /data", "")
 	for i := range objects {
 		s.ok(thief, fmt.Sprint("PUT /data/", i), content(i+1))
 	}
-	if time.Sleep(2 * time.Second); yesterday {
-		s.switchOff()
-		time.Sleep(25 * time.Hour)
-		s.switchOn()
+	// The application's own deletion leaves the window during the attack. The objects are only just a day old then.
+	s.pass(12 * time.Hour)
+	s.ok(thief, "PUT /data/temporary", "x")
+	s.ok(thief, "DELETE /data/temporary", "")
+	s.pass(12 * time.Hour)
+	before, began := moment(), time.Now()
+	s.attack(thief, objects)
+	s.pass(23*time.Hour + 50*time.Minute - time.Since(began))
+	for i := range smallDisk / objectSize {
+		s.ok(thief, fmt.Sprint("DELETE /data-2/junk-", i), "")
 	}
-	before := time.Now().UTC().Format(time.RFC3339)
-	time.Sleep(2 * time.Second)
-	s.attack(thief, objects, yesterday)
+	time.Sleep(20 * time.Second)
+	s.fill(thief, "data-2")
 
 	var page struct{ Changes []struct{ Key, Error string } }
 	s.must(json.Unmarshal([]byte(s.ok(s.root, "POST /data?ozone-undo="+url.QueryEscape(before), "")), &page))
@@ -224,28 +245,82 @@ func (s *smallStore) surviveAttack(action string, objects int, yesterday bool) {
 	}
 }
 
-// A cache writes 50 times the size of the disk, as fast as it can. No write fails, and another bucket loses nothing.
-func TestCacheNeverNoticesTheHistory(t *testing.T) {
+// On the first day, the originals stay as long as there is room for them.
+func TestFirstImportIsOverwritten(t *testing.T) {
 	withSmallStore(t, func(s *smallStore) {
-		s.ok(s.root, "PUT /cache", "")
-		s.ok(s.root, "PUT /photos", "")
-		s.ok(s.root, "PUT /photos/p", content(1))
-		time.Sleep(2 * time.Second)
-		before := time.Now().UTC().Format(time.RFC3339)
-		s.ok(s.root, "DELETE /photos/p", "")
-		entry, cache := []byte(content(0)), client.S3Bucket("cache")
-		for i := range 50 * smallDisk / objectSize {
-			ctx, key := s.ctx(), fmt.Sprint(i)
-			if _, err := s.admin.PutObject(ctx, client.KeyRef{BucketRef: cache, Key: key}, bytes.NewReader(entry), client.PutOptions{}); err != nil {
-				s.t.Fatalf("write %d after %v: %v", i, time.Since(s.began), err)
-			}
-			_, err := s.admin.DeleteObjects(ctx, cache, []client.DeleteKey{{Key: fmt.Sprint(i - 8)}}, "")
-			s.must(err)
+		const objects = 21 // twice as many leave less than a tenth free
+		s.ok(s.root, "PUT /data", "")
+		for i := range objects {
+			s.ok(s.root, fmt.Sprint("PUT /data/", i), content(i+1))
 		}
-		if s.ok(s.root, "GET /photos/.snapshot/"+before+"/p", "") != content(1) {
-			s.t.Error("the deleted photo has changed")
+		before := moment()
+		for i := range objects {
+			s.ok(s.root, fmt.Sprint("PUT /data/", i), content(0))
+		}
+		time.Sleep(time.Minute)
+		for i := range objects {
+			if s.ok(s.root, fmt.Sprint("GET /data/.snapshot/", before, "/", i), "") != content(i+1) {
+				s.t.Fatalf("object %d has changed", i)
+			}
 		}
 	})
+}
+
+// A cache writes many times the size of the disk, as fast as it can. No write fails, and another bucket loses nothing.
+func TestCacheNeverNoticesTheHistory(t *testing.T) {
+	for _, c := range []struct{ percent, disks int }{{16, 50}, {50, 4}, {80, 4}} {
+		t.Run(fmt.Sprint(c.percent), func(t *testing.T) {
+			withSmallStore(t, func(s *smallStore) { s.runCache(c.percent/2, c.disks*smallDisk/objectSize) })
+		})
+	}
+}
+
+func (s *smallStore) runCache(entries, writes int) {
+	s.ok(s.root, "PUT /cache", "")
+	s.ok(s.root, "PUT /photos", "")
+	s.ok(s.root, "PUT /photos/p", content(1))
+	before := moment()
+	s.ok(s.root, "DELETE /photos/p", "")
+	entry, cache := []byte(content(0)), client.S3Bucket("cache")
+	for i := range writes {
+		ctx, key := s.ctx(), fmt.Sprint(i)
+		if _, err := s.admin.PutObject(ctx, client.KeyRef{BucketRef: cache, Key: key}, bytes.NewReader(entry), client.PutOptions{}); err != nil {
+			s.t.Fatalf("write %d after %v: %v", i, time.Since(s.began), err)
+		}
+		_, err := s.admin.DeleteObjects(ctx, cache, []client.DeleteKey{{Key: fmt.Sprint(i - entries)}}, "")
+		s.must(err)
+	}
+	if s.ok(s.root, "GET /photos/.snapshot/"+before+"/p", "") != content(1) {
+		s.t.Error("the deleted photo has changed")
+	}
+}
+
+// One PUT of half of the disk displaces young history, and not much more of it than it needs.
+func TestLargePutDisplacesYoungHistory(t *testing.T) {
+	for _, bucket := range []string{"data", "other"} {
+		t.Run(bucket, func(t *testing.T) {
+			const scale = 8 // a chunk must be much less than a twentieth of the disk
+			withStoreOf(t, scale*smallDisk, func(s *smallStore) {
+				s.ok(s.root, "PUT /data", "")
+				s.ok(s.root, "PUT /other", "")
+				for i := range 35 {
+					s.ok(s.root, fmt.Sprint("PUT /data/", i), strings.Repeat(content(i), scale))
+				}
+				for i := range 35 {
+					s.ok(s.root, fmt.Sprint("DELETE /data/", i), "")
+				}
+				large := strings.Repeat(content(0), 25*scale)
+				if s.ok(s.root, "PUT /"+bucket+"/large", large); s.ok(s.root, "GET /"+bucket+"/large", "") != large {
+					s.t.Error("the object has other bytes")
+				}
+				time.Sleep(time.Minute)
+				status, err := s.admin.Status(s.ctx())
+				if s.must(err); status.PastBytes < 15*scale*objectSize {
+					s.t.Errorf("only %d past objects are left, and there is room for 21", status.PastBytes/scale/objectSize)
+				}
+			})
+		})
+	}
 }
 
 // The status names the command that frees a full store, and the store takes writes within 10 s after it.
@@ -253,6 +328,7 @@ func TestPurgeFreesSpaceAtOnce(t *testing.T) {
 	withSmallStore(t, func(s *smallStore) {
 		s.ok(s.root, "PUT /data", "")
 		s.fill(s.root, "data")
+		s.pass(25 * time.Hour)
 		for i := range smallDisk / objectSize {
 			s.ok(s.root, fmt.Sprint("DELETE /data/junk-", i), "")
 		}

@@ -46,10 +46,9 @@ func (g *collector) noteFreeing() {
 }
 
 // Freeing reports whether space is short, and more is about to become free.
-func (m *Manager) Freeing() bool {
-	last := m.gc.freeing.Load()
-	return last != nil && time.Since(*last) < spaceReported
-}
+func (m *Manager) Freeing() bool { return isWithin(m.gc.freeing.Load(), spaceReported) }
+
+func isWithin(last *time.Time, d time.Duration) bool { return last != nil && time.Since(*last) < d }
 
 // AllocateOrWait is Allocate, but waits if the disks are full and space may be about to become free.
 func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks) (*ompb.BlockLeases, error) {
@@ -62,7 +61,9 @@ func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks) 
 			return leases, err
 		}
 		m.fullSince.CompareAndSwap(nil, &began)
-		if since := m.fullSince.Load(); since != nil && time.Since(*since) > spaceNoticed && !m.Freeing() {
+		// If the freed space was too little, om frees more only after it has been reported.
+		if since := m.fullSince.Load(); since != nil && time.Since(*since) > spaceNoticed &&
+			!isWithin(m.gc.freeing.Load(), spaceReported+spaceNoticed) {
 			return nil, err
 		}
 		if !ticks.Sleep(ctx, 100*time.Millisecond) {

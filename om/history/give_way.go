@@ -87,7 +87,9 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 		ToIndex: a.applied, WrittenFrom: max(b.first, a.old+1), MaxLifeNs: int64(p.maxLife),
 		KeepUndone: !p.undone && level >= state.UndoLevel,
 	}
-	if p.young {
+	if b.disposable { // its objects have the dates of the source, but are copies of today
+		op.WrittenFrom = 1
+	} else if p.young {
 		op.WrittenFrom = a.old + 1
 	}
 	var next uint64

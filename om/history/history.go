@@ -62,8 +62,6 @@ type Service struct {
 	resting  int                // intervals until the next round
 	freed    []freed            // lately, the oldest first
 	ledgers  map[uint64]*ledger // by bucket
-	before   *contents          // when space was last sufficient
-	yielded  map[bool]uint64    // of young originals since then, by demand.rows
 	shortage atomic.Pointer[shortage]
 	held     atomic.Pointer[[]string] // see Held
 	past     atomic.Pointer[uint64]   // see PastBytes
@@ -76,7 +74,7 @@ type Service struct {
 func New(cfg Config, log zerolog.Logger, node Log, clock Clock, room func() Room, r prometheus.Registerer) *Service {
 	return &Service{
 		cfg: cfg, log: log, node: node, clock: clock, room: room, metrics: newMetrics(r, node),
-		ledgers: map[uint64]*ledger{}, yielded: map[bool]uint64{},
+		ledgers: map[uint64]*ledger{},
 	}
 }
 
@@ -126,6 +124,7 @@ type bucket struct {
 	path        string // such as /s3v/photos
 	quota       uint64 // in bytes, see state.SpaceQuota
 	unprotected uint64 // see byUnprotected
+	disposable  bool   // it is a fork with an expiry, and younger than a day
 }
 
 func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume, Bucket: b.Bucket} }
@@ -203,7 +202,8 @@ func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
 func (s *Service) readAgenda(tx *table.Txn) agenda {
 	all, ends := table.ClusterHistory.Get(tx, nil), s.windowEnds(tx)
 	a, longest := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}, max(s.cfg.Window, state.Guarded)
-	a.old = state.IndexAt(tx, s.clock.Now().Latest.Add(-state.Guarded).UnixNano())
+	oldNs := s.clock.Now().Latest.Add(-state.Guarded).UnixNano()
+	a.old = state.IndexAt(tx, oldNs)
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
 		window := state.Window(all, h)
 		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), due: ends.index(window)}
@@ -215,6 +215,7 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 			}
 			info := state.BucketOf(tx, h)
 			b.path, b.quota = state.BucketPath(info), state.SpaceQuota(tx, info)
+			b.disposable = h.ExpiresNs != 0 && info.CreatedNs > oldNs && s.clock.Good()
 		}
 		a.buckets, longest = append(a.buckets, b), max(longest, window)
 	}

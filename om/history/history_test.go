@@ -103,6 +103,14 @@ func (r *rig) churn(bucket string, n int) {
 	}
 }
 
+// age makes all that has been written so far count as older than a day. No window ends, because the clock's earliest
+// possible time stays.
+func (r *rig) age() {
+	next := time.Now().Truncate(time.Second).Add(time.Second) // moments are whole seconds
+	time.Sleep(time.Until(next))
+	r.reading.Latest = next.Add(state.Guarded)
+}
+
 // wantPast works, and checks how many past versions the two buckets have then.
 func (r *rig) wantPast(when string, want ...uint64) {
 	r.t.Helper()
@@ -166,7 +174,7 @@ func TestWindowShrinksBeforeDatanodesAreFull(t *testing.T) {
 		t.Errorf("space is short on %q", where)
 	}
 	r.space.Capacity, r.space.Free = 5000, 0
-	r.wantPast("when they are full, what was there before the first deletion stays", 1, 1)
+	r.wantPast("when they are full, and more than a twentieth is about to become free", 1, 1)
 }
 
 // The budgets count neither originals nor snapshots, and keeping them is no reason for a warning.
@@ -247,7 +255,7 @@ func TestWriterCannotEraseOtherHistories(t *testing.T) {
 	r.churn("one", 3)
 	r.churn("two", 20)
 	r.space.Capacity, r.space.Free = 50_000, 0
-	r.wantPast("on full disks", 3, 1)
+	r.wantPast("on full disks", 3, 0)
 	r.churn("two", 20)
 	r.wantPast("if the writer goes on", 3, 1)
 }
@@ -260,6 +268,7 @@ func TestOriginalsSurviveFullDisks(t *testing.T) {
 	for _, key := range keys {
 		r.put("one", key)
 	}
+	r.age()
 	index, _ := raftnode.Read(r.node, (*table.Txn).Index)
 	for _, key := range slices.Concat(keys, keys) {
 		r.remove("one", key)
@@ -286,34 +295,50 @@ func TestOriginalsSurviveFullDisks(t *testing.T) {
 	r.wantPast("after a day", 0, 0)
 }
 
-// Test jobs create, fill and delete buckets. These must not keep the disks full, but an attacker who deletes a new
-// bucket and fills one with the same name gains nothing.
-func TestYoungOriginalsYieldOnlyToOtherBuckets(t *testing.T) {
+// Originals that are younger than a day go last, and only as far as writes need the room.
+func TestYoungOriginalsGoLast(t *testing.T) {
 	r := newRig(t)
-	for _, key := range []string{"a", "b", "c"} {
-		r.put("two", key)
+	for i := range 10 {
+		r.put("one", fmt.Sprint(i))
 	}
-	for _, key := range []string{"a", "b", "c"} {
-		r.remove("two", key)
+	for i := range 10 {
+		r.remove("one", fmt.Sprint(i))
 	}
-	r.change(ompb.New(&ompb.DeleteBucket{Ref: ref("two")}))
-	r.change(ompb.New(&ompb.CreateBucket{Volume: "vol", Bucket: "two", S3: true}))
-	want := func(when string, n uint64) {
-		t.Helper()
+	r.space.Capacity, r.space.Free = 6000, 300
+	r.wantPast("with a twentieth free", 10, 0)
+	r.churn("two", 2)
+	r.space.Free = 0
+	r.wantPast("on full disks", 8, 1)
+	r.wantPast("before the datanodes have deleted the blocks", 8, 1)
+}
+
+// Forks for test runs have all keys of their source. They must not fill om's disk for a day after their end.
+func TestHistoryOfExpiredForksGivesWay(t *testing.T) {
+	r := newRig(t)
+	for i := range 3 {
+		r.put("one", fmt.Sprint(i))
+	}
+	r.age()
+	r.change(ompb.New(&ompb.ForkBucket{Source: ref("one"), LifetimeNs: 1,
+		Bucket: &ompb.CreateBucket{Volume: "vol", Bucket: "fork", S3: true}}))
+	r.reading.Earliest = time.Now().Add(time.Minute)
+	r.remove("one", "0")
+	kept := func() (n uint64) {
 		r.work()
-		if left := r.read(ompb.New(&ompb.ListDeletedBuckets{})).GetBuckets().GetBuckets(); len(left) != 1 || left[0].History.Objects != n {
-			t.Fatalf("%s: %v", when, left)
+		r.work() // the first has only copied the fork
+		for _, b := range r.read(ompb.New(&ompb.ListDeletedBuckets{})).GetBuckets().GetBuckets() {
+			n += b.History.Objects
 		}
+		return n
 	}
-	r.space.Capacity, r.space.Free = 700, 0
-	r.put("two", "junk")
-	want("when the same name grows", 3)
-	if held := r.Held(); !slices.Equal(held, []string{"/s3v/two --deleted"}) {
-		t.Errorf("the status names %q", held)
+	if n := kept(); n != 3 {
+		t.Fatalf("while there is room, the expired fork has %d past versions", n)
 	}
-	r.put("one", "needed")
-	want("when another bucket grows", 2)
-	want("when it has its room", 2)
+	r.space.Metadata = 0
+	if n := kept(); n != 0 {
+		t.Errorf("without room, the expired fork has %d past versions", n)
+	}
+	r.wantPast("the source", 1, 0)
 }
 
 func TestWindowShrinksBeforeOMsDiskIsFull(t *testing.T) {

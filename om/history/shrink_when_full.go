@@ -58,12 +58,6 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 		return s.makeRoom(ctx, a, &demand{where: "om's disk", rows: true, left: tooMany}, room.Metadata/rowBytes/100)
 	}
 	s.held.Store(nil)
-	if s.before == nil || !time.Now().Before(s.before.again) {
-		if s.before, err = s.readContents(a, s.before); err != nil {
-			return false, err
-		}
-	}
-	clear(s.yielded)
 	return s.keepBudgets(ctx, a, bytes, room.Capacity)
 }
 
@@ -90,12 +84,32 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible 
 		more, err = s.thin(ctx, a, order[i], pass{undone: true}, d)
 	}
 	if !more && err == nil {
-		more, err = s.yieldToOthers(ctx, a, buckets, d)
+		more, err = s.dropYoung(ctx, a, buckets, d)
 	}
 	if !more && err == nil {
 		s.noteHeld(buckets)
 	}
 	return more, err
+}
+
+// dropYoung drops originals that are younger than a day, the short-lived ones first. They may be a first import that
+// ransomware is overwriting. So on the datanodes, only as many go as writes need: until a twentieth is free.
+func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
+	if room := s.room(); !d.rows {
+		wanted := room.Capacity / 20
+		d.left = min(d.left, wanted-min(wanted, room.Free+s.coming(time.Now())))
+	}
+	if d.left == 0 || a.old == 0 || !s.clock.Good() {
+		return false, nil
+	}
+	for _, b := range buckets {
+		for _, life := range []time.Duration{time.Minute, time.Hour, 0} {
+			if stop, err = s.thin(ctx, a, b, pass{maxLife: life, undone: true, young: true}, d); stop || err != nil {
+				return stop, err
+			}
+		}
+	}
+	return false, nil
 }
 
 func (s *Service) noteHeld(buckets []bucket) {

@@ -93,7 +93,7 @@ func heldHistory(f *Facts) *ompb.Problem {
 		return nil
 	}
 	return warning("Deleted and overwritten objects take space that is short",
-		"What these buckets had before the changes of the last day is kept, even if writes fail.",
+		"Those that were older than a day are kept for a day, even if writes fail.",
 		`If the changes were an accident or an attack, run "ozone undo BUCKET". Otherwise `+
 			`"ozone sh bucket purge-history `+f.UndoHeld[0]+`" frees the most space at once.`, f.UndoHeld)
 }
