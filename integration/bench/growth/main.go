@@ -10,7 +10,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/signal"
@@ -143,10 +142,10 @@ func (s *size) measure(ctx context.Context, ozone, dir string, length time.Durat
 		}
 		*m.cost = cost{bench.Median(rates), bench.Median(cpu)}
 	}
-	if s.memory, err = residentMemory(server.PID); err != nil {
+	if s.memory, err = bench.ResidentMemory(server.PID); err != nil {
 		return err
 	}
-	s.disk, err = diskUse(filepath.Join(dir, "om"))
+	s.disk, err = bench.DiskUse(filepath.Join(dir, "om"))
 	return err
 }
 
@@ -171,31 +170,6 @@ func settle(ctx context.Context, server *bench.Server) error {
 func processorTime(s *bench.Server) (time.Duration, error) {
 	user, system, err := bench.ProcessorTime(s.PID)
 	return user + system, err
-}
-
-// residentMemory returns the memory of a process in bytes.
-func residentMemory(pid int) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
-	if err != nil {
-		return 0, err
-	}
-	pages, err := strconv.ParseInt(strings.Fields(string(text))[1], 10, 64)
-	return pages * int64(os.Getpagesize()), err
-}
-
-// diskUse returns the size of the files in a directory.
-func diskUse(dir string) (sum int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := d.Info()
-		if err == nil {
-			sum += info.Size()
-		}
-		return err
-	})
-	return sum, err
 }
 
 func printTable(sizes []size) error {
