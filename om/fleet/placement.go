@@ -37,7 +37,7 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 	healthy, full := 0, 0
 	for id, n := range v.nodes {
 		switch {
-		case v.healthOf(id) != Healthy || v.barred[id]:
+		case !v.works(id):
 			continue
 		case slices.Contains(r.Exclude, id):
 		case !n.hasRoom(r.Room):

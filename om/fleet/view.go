@@ -378,7 +378,17 @@ func (v *View) Usable(exclude []string, room uint64) int {
 }
 
 func (v *View) usable(id string, room uint64) bool {
-	return v.healthOf(id) == Healthy && !v.barred[id] && v.nodes[id].hasRoom(room)
+	return v.works(id) && v.nodes[id].hasRoom(room)
+}
+
+// works reports whether a node would take blocks if it had room.
+func (v *View) works(id string) bool {
+	return v.healthOf(id) == Healthy && !v.barred[id] && !AllFailed(v.nodes[id].last.Disks)
+}
+
+// AllFailed reports whether a datanode has lost all its disks. It still sends heartbeats, but must not pass for full.
+func AllFailed(disks []*dnpb.Disk) bool {
+	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *dnpb.Disk) bool { return !d.Failed })
 }
 
 // hasRoom reports whether the node has room bytes left. On small disks, a hundredth of them is enough, or 8 MiB.

@@ -46,7 +46,7 @@ func writable(f *Facts) *ompb.Problem {
 	usable, full := 0, 0
 	for _, n := range f.Datanodes {
 		switch {
-		case n.Health != fleet.Healthy || f.OutOf[n.ID]:
+		case n.Health != fleet.Healthy || f.OutOf[n.ID] || fleet.AllFailed(n.Disks):
 		case n.Remaining > f.MinFree:
 			usable++
 		default:
