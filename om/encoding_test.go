@@ -2,6 +2,7 @@ package om
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -173,4 +174,55 @@ func TestObjectsInLostShardsAreNamed(t *testing.T) {
 	until(t, []*fakeNode{first, third}, "the shards wait for disks", has("1 encoded container without a spare disk"))
 	clk.advance(fleet.DefaultConfig().DeadAfter)
 	until(t, []*fakeNode{first}, "all are missing", has("3 objects cannot be read", "/s3v/bucket/a", "/s3v/bucket/b", "/s3v/bucket/c"))
+}
+
+// A datanode whose disks have all failed still sends heartbeats. It counts as failed, not as full.
+func TestFailedDisksAreNotFull(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	s := openServer(t, cfg)
+	t.Cleanup(func() { closeServer(t, s) })
+	fail := func(n *fakeNode) {
+		n.beat = proto.CloneOf(n.beat)
+		n.beat.Capacity, n.beat.Remaining, n.beat.Disks = 0, 0, []*dnpb.Disk{{Path: "/d", Failed: true}}
+		n.heartbeat()
+	}
+	all := startNodes(t, s, 3)
+	fail(all[0])
+	if l, err := stripeLease(t, s, ompb.AllocateBlocks_SMALL); err != nil || len(l.Replicas) != 2 {
+		t.Errorf("with two of three disks: %v, %v", l, err)
+	}
+	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
+	if !strings.Contains(problems, "too few copies") || strings.Contains(problems, "cannot be stored") {
+		t.Errorf("the status: %s", problems)
+	}
+}
+
+// A container would stay open for a week, and only closed ones get more parity.
+func TestContainersCloseWhenMoreParityIsWanted(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	s := openServer(t, cfg)
+	t.Cleanup(func() { closeServer(t, s) })
+	startNodes(t, s, 6)
+	containers := func() (ids []uint64) {
+		for _, body := range []ompb.AllocateBlocks_Body{ompb.AllocateBlocks_SMALL, ompb.AllocateBlocks_LARGE} {
+			l, err := stripeLease(t, s, body)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ids = append(ids, l.Id.Container)
+		}
+		return ids
+	}
+	isOpen := func(id uint64) bool { return containerInfo(t, s, id).State == dnpb.ContainerState_OPEN }
+	before := containers()
+	all := startNodes(t, s, 9)
+	after := containers()
+	until(t, all, "the old containers close", func() bool { return !slices.ContainsFunc(before, isOpen) })
+	old, err := stripeLease(t, s, ompb.AllocateBlocks_UNKNOWN)
+	if err := errors.Join(err, s.currentTerm().blocks.CloseContainers(testContext(t))); err != nil {
+		t.Fatal(err)
+	}
+	if !isOpen(after[0]) || !isOpen(after[1]) || !isOpen(old.Id.Container) {
+		t.Error("a new container has closed, or that of a gateway that cannot write stripes")
+	}
 }

@@ -39,6 +39,7 @@ type openContainer struct {
 	nodes  []*commonpb.Node
 	used   uint64 // bytes committed in this term; heartbeats may report more
 	leased uint64 // blocks, to spread the load
+	plain  bool   // its last writer could not write stripes
 }
 
 func newAllocator(cfg *Config, view *fleet.View, nodes *fleet.Registry, ids *ids.Range,
@@ -94,9 +95,10 @@ type allocRequest struct {
 	excludesFull       bool // some of these are only full
 	excludedContainers []uint64
 
-	small  bool        // the blocks are small ones
-	wanted ompb.Scheme // what the scheme stands for; zero: replicas
-	layout ompb.Scheme // what is possible now
+	stripes bool        // the writer and all servers support them
+	small   bool        // the blocks are small ones
+	wanted  ompb.Scheme // what the scheme stands for; zero: replicas
+	layout  ompb.Scheme // what is possible now
 }
 
 func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
@@ -166,7 +168,7 @@ func (a *allocator) lease(ctx context.Context, r allocRequest) (_ *ompb.BlockLea
 	out := &ompb.BlockLeases{BlockSize: a.cfg.BlockSize, ValidNs: int64(a.cfg.LeaseTTL)}
 	for i := range r.count {
 		c := lessLeased(usable)
-		c.leased++
+		c.leased, c.plain = c.leased+1, !r.stripes
 		out.Leases = append(out.Leases, &ompb.BlockLease{
 			Id:          &commonpb.BlockID{Container: c.info.Id, Local: first + uint64(i)},
 			Replicas:    c.nodes,
@@ -296,7 +298,9 @@ func (m *Manager) Allocate(ctx context.Context, req *ompb.AllocateBlocks) (*ompb
 	if m.node.FeatureLevel() < ompb.SchemeLevel { // a storage class must not make writes fail during an upgrade
 		r.scheme, r.fixedScheme = "", false
 	}
-	if req.Body != ompb.AllocateBlocks_UNKNOWN && m.node.FeatureLevel() >= ompb.StripesLevel && !m.view.Outdated() {
+	r.stripes = req.Body != ompb.AllocateBlocks_UNKNOWN && m.node.FeatureLevel() >= ompb.StripesLevel &&
+		!m.view.Outdated()
+	if r.stripes {
 		r.small, r.wanted = req.Body == ompb.AllocateBlocks_SMALL, m.alloc.wantedScheme(r)
 	}
 	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne { // small blocks must be as safe as large ones

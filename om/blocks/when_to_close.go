@@ -9,16 +9,24 @@ import (
 )
 
 // due returns the open containers that should close: those that are full or old, those with
-// fewer replicas than are possible now, and those on a node that gets no new blocks.
+// fewer replicas or less parity than is possible now, and those on a node that gets no new blocks.
 func (a *allocator) due(now time.Time) []uint64 {
 	healthy := a.view.Usable(nil, a.cfg.MinFree)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []uint64
+	parity := map[[2]string]int{} // that new containers get, by replication and scheme
+	lacksParity := func(c *ompb.ContainerInfo) bool {
+		choice := [2]string{c.Replication, c.Scheme}
+		if _, known := parity[choice]; !known {
+			parity[choice] = a.wantedScheme(allocRequest{replication: c.Replication, scheme: c.Scheme}).Parity
+		}
+		return parity[choice] > max(c.Stripes().Parity, 2) && parity[choice] < healthy
+	}
 	for id, c := range a.open {
 		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
 		if err == nil && (a.isFull(c) || a.isOld(c, now) || len(c.info.Nodes) < min(factor, healthy) ||
-			a.view.AnyBarred(c.info.Nodes)) {
+			a.view.AnyBarred(c.info.Nodes) || (!c.plain && lacksParity(c.info))) {
 			out = append(out, id)
 		}
 	}

@@ -127,6 +127,17 @@ func TestContainersThatStayReplicated(t *testing.T) {
 	}
 }
 
+// Three replicas are not as safe as three parity shards, however little a container has.
+func TestASmallContainerGetsMoreParity(t *testing.T) {
+	c := newCluster(t, "aaaaaaaaa", 1)
+	c.write("THREE")
+	c.free(1, twelveBlocks&^2)
+	c.setScheme("auto")
+	if c.pass(20 * time.Minute); c.margin(1) != 3 {
+		t.Error(c.describe())
+	}
+}
+
 // TestContainersOfSeveralBuckets has the rule by which a container's scheme follows from its buckets.
 func TestContainersOfSeveralBuckets(t *testing.T) {
 	for _, test := range []struct {
@@ -445,6 +456,19 @@ func TestDecommissioningMovesShards(t *testing.T) {
 		t.Errorf("plan %v, %v", plan.GetSteps(), err)
 	}
 	if c.settle(rs42); c.reg.State("dn00") != ompb.Decommissioned || len(leaver.shards) != 3 {
+		t.Error(c.describe())
+	}
+}
+
+// An empty container waits for its fence, because dead members may have a block. A member without any need not.
+func TestAnEmptyContainerHoldsNoDecommissioningUp(t *testing.T) {
+	c := encoded(t, "aaaaaa", rs22, 1)
+	leaver := c.member(1, 2)
+	c.member(1, 0).power(false)
+	c.member(1, 1).power(false)
+	c.free(1, twelveBlocks)
+	c.setState(leaver, ompb.Decommissioning)
+	if c.pass(10 * time.Minute); c.reg.State(leaver.node.Id) != ompb.Decommissioned || c.log[1].Fenced {
 		t.Error(c.describe())
 	}
 }

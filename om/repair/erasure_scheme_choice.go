@@ -124,7 +124,8 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 // spareFactor is how many times the room for its shards there must be to widen a container.
 const spareFactor = 4
 
-// worthwhile returns the scheme that a container gets if its buckets want another one. Small blocks keep their copies.
+// worthwhile returns the scheme that a container gets if its buckets want another one. Small blocks keep their copies,
+// and so does a container with little in it, unless that is less safe.
 // Stripes that are only narrower than wanted are as safe, so they are widened only with room to spare.
 func (s *survey) worthwhile(c *evaluation.Container, wanted ompb.Scheme, converting bool) ompb.Scheme {
 	has := c.Scheme()
@@ -135,7 +136,7 @@ func (s *survey) worthwhile(c *evaluation.Container, wanted ompb.Scheme, convert
 	}
 	widens := has.Parity == wanted.Parity && has.Data < wanted.Data && !c.Old() && !converting && !c.Begun(wanted)
 	s.unsteady = s.unsteady || (widens && !little)
-	if (little && has.Shards() == 0) ||
+	if (little && has.Shards() == 0 && wanted.Parity <= 2) ||
 		(widens && (little || s.layout(wanted).room < spareFactor*c.ShardBytes(wanted))) {
 		return has
 	}

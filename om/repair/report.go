@@ -79,9 +79,11 @@ func (t *tally) merge(from *tally) {
 // add counts a container.
 func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
 	sh := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme, stored: t.addStored(s, c, v),
-		nodes: make([]string, len(c.Info.Nodes))}
+		nodes: make([]string, 0, len(c.Info.Nodes))}
 	for i, id := range c.Info.Nodes {
-		sh.nodes[i] = s.datanode(id).ID // all shares use the same bytes
+		if v.Health != evaluation.Empty || i >= len(c.Shards) || !c.Shards[i].MayLeave() {
+			sh.nodes = append(sh.nodes, s.datanode(id).ID) // all shares use the same bytes
+		}
 	}
 	all := c.Replicas
 	if c.Info.Encoding != nil {

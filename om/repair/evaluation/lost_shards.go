@@ -107,6 +107,13 @@ func (j *evaluator) evaluateEncoded() {
 
 func (sh Shard) hasBlocks() bool { return sh.readable() && sh.Report.Blocks > 0 }
 
+// MayLeave reports whether a member of an empty container is being decommissioned, and is known to have no block. It
+// need not wait for the fence, until which the container keeps its members if dead ones may have a block.
+func (sh Shard) MayLeave() bool {
+	at := sh.condition()
+	return sh.Node.leaving() && (at == lacking || at == present) && !sh.hasBlocks()
+}
+
 // closeShards closes those of members that were away when the container closed.
 func (j *evaluator) closeShards() {
 	for _, sh := range j.Shards {
