@@ -156,7 +156,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		`Keep the disk until "ozone admin disk list" says that it was removed. "ozone admin disk add" keeps it.`,
 		going...)
 	add(len(now.Unnamed) > 0, ompb.Problem_WARNING, "The command line of the server names too few disks",
-		"If the disks that it names are lost, the next start does not find these, and creates a new, empty store.",
+		"If the disks that it names are lost, the next start may not find these, and create a new, empty store.",
 		"Add these folders to the command line, and restart the server.", now.Unnamed...)
 	add(now.Cramped, ompb.Problem_ERROR, "The metadata has too few copies",
 		"No disk has room for another copy, so nothing new is stored.", "Free space on a disk, or add one.")

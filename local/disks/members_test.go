@@ -182,3 +182,25 @@ func TestFilesStayOnTheirDisk(t *testing.T) {
 		t.Error("the other disk was changed")
 	}
 }
+
+// All disks that the options name are replaced by empty ones. That is no reason for a new store.
+func TestOnlyAddedDisksAreLeft(t *testing.T) {
+	for added, starts := range map[int]bool{1: false, 3: true} {
+		t.Run(fmt.Sprint(added), func(t *testing.T) {
+			s := newShelf(t, 2)
+			for i := range added {
+				s.must(s.set.Add(t.Context(), fmt.Sprint(s.path(2), "-added", i), false))
+			}
+			s.must(s.set.addCopies(t.Context(), ""))
+			s.stop()
+			s.must(os.RemoveAll(s.path(1)), os.RemoveAll(s.path(2)))
+			if starts {
+				s.starts()
+				return
+			}
+			s.refuses("ozone admin disk recover " + s.path(2) + "-added0")
+			s.o.Paths, s.records = []string{s.path(1) + "-other", s.path(2) + "-other"}, nil
+			s.starts() // a store with other folders has nothing to do with that disk
+		})
+	}
+}

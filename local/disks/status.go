@@ -16,7 +16,7 @@ type Status struct {
 	// The journal lacks copies although enough disks work, usually because they are being made.
 	FewCopies bool
 	// Unnamed has the paths of the members that Options.Paths lack, if the named ones are so few that all may fail.
-	// A start finds added disks only through the label of a named one, and without any label it creates a new store.
+	// A start without the label of a named disk finds the others only if their paths are alike, see findAdded.
 	Unnamed []string
 }
 
