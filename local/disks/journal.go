@@ -182,7 +182,20 @@ func (j Journal) read(choose func(*journal) string) (m merged, err error) {
 	if err != nil || size == 0 {
 		return m, err
 	}
-	return j.set.load(j.ctx, sources, name, size)
+	if m, err = j.set.load(j.ctx, sources, name, size); err != nil && j.set.replaced(j.ctx, name) {
+		return merged{}, nil
+	}
+	return m, err
+}
+
+// replaced reports whether one of the files is no part of the journal any more. Files are read without Set.writing, so
+// a new base may delete one meanwhile, which must not pass for damage.
+func (s *Set) replaced(ctx context.Context, names ...string) bool {
+	if s.writing.LockContext(ctx) != nil {
+		return false
+	}
+	defer s.writing.Unlock()
+	return slices.ContainsFunc(names, func(name string) bool { _, has := s.journal.files[name]; return !has })
 }
 
 // errNoRoom means that a new base does not fit beside the old one.

@@ -257,10 +257,13 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 		if err := onAll(ctx, s.o.patience, []*Disk{to}, func(*Disk) error { return erased }); err != nil {
 			return err
 		}
-		if err := s.copyFiles(ctx, to, sources, files); err != nil { // also if a new base has replaced a file
+		err := s.copyFiles(ctx, to, sources, files)
+		if errors.Is(err, errDamaged) && s.replaced(ctx, slices.Collect(maps.Keys(files))...) {
+			continue
+		} else if err != nil {
 			return err
 		}
-		err := s.change(ctx, func(next *state) {
+		err = s.change(ctx, func(next *state) {
 			if !slices.Contains(next.Journal, to.ID()) {
 				next.Journal = append(next.Journal, to.ID())
 			}

@@ -152,6 +152,26 @@ func TestBaseReplacesTheLog(t *testing.T) {
 	}
 }
 
+// A base replaces a file while a backup reads it. That is no damage.
+func TestFileIsReplacedWhileItIsRead(t *testing.T) {
+	s := newShelf(t, 2)
+	s.append(2, fileBytes)
+	thaw := []func(){s.hang(1), s.hang(2)}
+	chosen, read := make(chan struct{}), make(chan error)
+	go func() {
+		_, err := s.set.Journal(t.Context()).read(func(*journal) string { close(chosen); return logName(1) })
+		read <- err
+	}()
+	<-chosen
+	s.must(s.set.writing.LockContext(t.Context()))
+	delete(s.set.journal.files, logName(1))
+	s.must(os.Remove(s.path(1, journalDir, logName(1))), os.Remove(s.path(2, journalDir, logName(1))))
+	s.set.writing.Unlock()
+	thaw[0]()
+	thaw[1]()
+	s.must(<-read)
+}
+
 func TestInterruptedBase(t *testing.T) {
 	s := newShelf(t, 2)
 	for calls, done := 0, false; !done; calls += 2 {
