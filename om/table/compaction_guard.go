@@ -21,8 +21,8 @@ const (
 //
 // badger 4.9.6 ignores the error when a compaction cannot create a table. It then deletes the old tables all the same,
 // and their rows are lost without a message. The logger is the only code of ours that runs during a compaction, so the
-// check is there. It covers a lasting lack of space, inodes or file descriptors, but not an error that strikes only the
-// table itself. A fork of badger would cover both, but not in programs that import this module.
+// check is there. It covers whatever keeps all files from being created, but not an error that strikes only the table
+// itself. A fork of badger would cover both, but not in programs that import this module.
 type compactionGuard struct {
 	badgerLog
 	try func() error // creates and removes a file
@@ -36,18 +36,13 @@ func (g compactionGuard) Debugf(format string, args ...any) {
 	}
 	for waited := time.Duration(0); ; waited += guardPause {
 		err := g.try()
-		if !isExhausted(err) {
+		if err == nil || errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) { // badger notices these
 			return
 		} else if waited >= guardPatience {
 			panic(fmt.Sprintf("om ends, because it cannot create a file for its metadata: %v", err))
 		}
 		time.Sleep(guardPause)
 	}
-}
-
-func isExhausted(err error) bool {
-	errno, _ := errors.AsType[syscall.Errno](err)
-	return errno == syscall.ENOSPC || errno == syscall.EDQUOT || errno == syscall.EMFILE || errno == syscall.ENFILE
 }
 
 func tryCreate(dir string) error {

@@ -12,7 +12,7 @@ import (
 	badgertable "github.com/dgraph-io/badger/v4/table"
 )
 
-// Folders with the names of the next tables keep a compaction from creating them, until the guard has tried twice.
+// Folders with the names of the next tables keep a compaction from creating them, until the guard has tried three times.
 // Without the guard, rows are lost.
 func TestCompactionWaitsUntilItCanCreateFiles(t *testing.T) {
 	const tables = 7
@@ -43,9 +43,9 @@ func TestCompactionWaitsUntilItCanCreateFiles(t *testing.T) {
 	guard.try = func() error {
 		mu.Lock()
 		defer mu.Unlock()
-		if tries++; tries == 1 {
-			return &os.PathError{Op: "open", Path: dir, Err: syscall.ENOSPC}
-		} else if tries == 2 {
+		if tries++; tries <= 2 {
+			return &os.PathError{Op: "open", Path: dir, Err: []error{syscall.ENOSPC, syscall.EIO}[tries-1]}
+		} else if tries == 3 {
 			return nextTables(os.Remove)
 		}
 		return try()
@@ -53,7 +53,7 @@ func TestCompactionWaitsUntilItCanCreateFiles(t *testing.T) {
 	session(options.WithLogger(guard).WithCompactL0OnClose(true), func(*badger.Txn) error {
 		return nextTables(func(path string) error { return os.Mkdir(path, 0o700) })
 	})
-	if tries < 2 {
+	if tries < 3 {
 		t.Fatalf("the guard has tried %d times: has badger's message changed?", tries)
 	}
 	session(options, func(tx *badger.Txn) error {
