@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -75,6 +76,36 @@ func TestFetch(t *testing.T) {
 	if all, err := os.ReadDir(dir); err != nil || len(all) != 1 {
 		t.Errorf("an interrupted copy left something: %v, %v", all, err)
 	}
+}
+
+// An export may take any time while it makes progress. One that hangs fails its caller, and those behind it.
+func TestHangingExport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		thaw := make(chan struct{})
+		spool := NewSpool(t.TempDir(), func(write func(Header, func(io.Writer) error) error) error {
+			return write(Header{Cluster: "CID-1", Time: time.Now()}, func(w io.Writer) (err error) {
+				for range 120 {
+					time.Sleep(time.Minute)
+					_, err = w.Write(nil)
+				}
+				<-thaw
+				return err
+			})
+		}, func() (uint64, error) { return 1 << 30, nil })
+		ctx, cancel := context.WithTimeout(t.Context(), beginTimeout)
+		defer cancel()
+		began := time.Now()
+		for range 2 {
+			_, err := spool.Read(ctx, &ompb.GetBackup{}, 1)
+			if took := time.Since(began); err == nil || took < 2*time.Hour || took > 3*time.Hour {
+				t.Errorf("after %v: %v", took, err)
+			}
+		}
+		close(thaw)
+		if _, err := spool.Read(ctx, &ompb.GetBackup{}, 1); err != nil {
+			t.Errorf("when the disk answers again: %v", err)
+		}
+	})
 }
 
 // TestDamageIsRefused: a backup is refused if it is truncated anywhere, or if any byte has changed.

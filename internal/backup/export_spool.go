@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -21,6 +22,8 @@ const (
 	// spoolIdle is how long a backup is kept after the last request for a part.
 	spoolIdle = time.Minute
 	maxSpools = 3
+	// exportStall is how long an export may make no progress before its callers stop waiting for it.
+	exportStall = 5 * time.Minute
 )
 
 // Spool serves backups that are created on demand. Each backup is a file, so a slow reader
@@ -30,6 +33,7 @@ type Spool struct {
 	export Exporter
 	room   func() (uint64, error)
 	making chan struct{} // capacity 1; held while a backup is created, or old ones are removed
+	writes atomic.Uint64 // of all exports, also empty ones
 
 	mu    sync.Mutex
 	files map[string]*spooled // by id
@@ -60,7 +64,7 @@ func (s *Spool) Read(ctx context.Context, req *ompb.GetBackup, current uint64) (
 			return &ompb.BackupPart{Index: current}, nil
 		}
 		var err error
-		if id, err = s.begin(ctx, req); err != nil {
+		if id, err = s.beginUnlessStalled(ctx, req); err != nil {
 			return nil, err
 		}
 	}
@@ -97,6 +101,30 @@ func readPart(path string, offset, size uint64) (_ []byte, err error) {
 	data := make([]byte, min(partSize, size-offset))
 	_, err = f.ReadAt(data, int64(offset))
 	return data, err
+}
+
+// beginUnlessStalled is begin, but fails if the running export hangs. That cannot be interrupted, and ends when its
+// disk answers again. Until then it holds the tables open, so om waits for it before it ends.
+func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	id, done := "", make(chan error, 1)
+	go func() {
+		var err error
+		id, err = s.begin(ctx, req)
+		done <- err
+	}()
+	for {
+		before := s.writes.Load()
+		select {
+		case err := <-done:
+			return id, err
+		case <-time.After(exportStall):
+		}
+		if s.writes.Load() == before {
+			return "", ozerr.New(ozerr.Timeout, "om's export has made no progress for %v: check its disk", exportStall)
+		}
+	}
 }
 
 // begin returns the id of a backup that fits the request. It creates one if necessary.
@@ -209,8 +237,19 @@ func (s *Spool) write(ctx context.Context, id string, h Header,
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	w := &limited{ctx: ctx, w: f, room: room}
-	err = Write(w, h, export)
+	err = Write(w, h, func(stream io.Writer) error { return export(counted{stream, &s.writes}) })
 	return room - w.room, err
+}
+
+// counted is a writer that counts its calls.
+type counted struct {
+	w     io.Writer
+	calls *atomic.Uint64
+}
+
+func (c counted) Write(b []byte) (int, error) {
+	c.calls.Add(1)
+	return c.w.Write(b)
 }
 
 // limited is a writer that fails if there is not enough room, or if nobody waits for the result any more.

@@ -19,7 +19,7 @@ const (
 
 	askTimeout   = 3 * time.Second  // for a request to an om whether it is the leader
 	partTimeout  = 30 * time.Second // for one part
-	beginTimeout = 24 * time.Hour   // for om to create a base, at 3 µs a key; pings notice an om that has stopped
+	beginTimeout = 24 * time.Hour   // for om to create a base, at 3 µs a key; om itself notices an export that hangs
 	partTries    = 3
 )
 

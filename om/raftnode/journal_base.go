@@ -15,7 +15,7 @@ const basePartBytes = 2 << 20
 
 // baseLoop writes a new base whenever the journal asks for one.
 func (n *Node) baseLoop() {
-	for {
+	for n.AwaitCompactions(n.ctx) == nil {
 		select {
 		case <-n.stop:
 			return

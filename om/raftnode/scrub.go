@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -34,10 +35,7 @@ func (n *Node) scrubLoop() {
 
 // finishOpen verifies a table that Open has not, and lets its compactions begin.
 func (n *Node) finishOpen() (err error) {
-	unverified := func() (is bool) {
-		_ = n.fsm.use(func(db *table.DB) error { is = db.Unverified(); return nil }) // fails only after Close
-		return is
-	}
+	unverified := n.fsm.unverified
 	for complete, pause := false, time.Duration(0); unverified() && ticks.Sleep(n.ctx, pause); pause = scrubRetry {
 		if !complete {
 			if complete, err = n.scrub(startRest, false); err != nil {
@@ -48,6 +46,24 @@ func (n *Node) finishOpen() (err error) {
 			if err := n.fsm.use((*table.DB).StartCompactions); err != nil {
 				return fmt.Errorf("open the table again: %w", err)
 			}
+		}
+	}
+	return nil
+}
+
+func (f *fsm) unverified() (is bool) {
+	_ = f.use(func(db *table.DB) error { is = db.Unverified(); return nil }) // fails only after Close
+	return is
+}
+
+var errUnverified = errors.New("it has just started, and still verifies its tables: try again later")
+
+// AwaitCompactions returns when finishOpen is done. Exports call it first: they can take hours, and compactions can
+// begin only while no transaction is open.
+func (n *Node) AwaitCompactions(ctx context.Context) error {
+	for n.fsm.unverified() {
+		if !ticks.Sleep(ctx, 100*time.Millisecond) {
+			return errUnverified
 		}
 	}
 	return nil

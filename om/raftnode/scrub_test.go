@@ -80,6 +80,24 @@ func TestLargeTableIsVerifiedAfterTheStart(t *testing.T) {
 	})
 }
 
+// An export of a large table can take hours, during which its compactions could not begin. So it waits for them.
+func TestExportsWaitForCompactions(t *testing.T) {
+	n := &Node{cfg: largeOM(t), ctx: t.Context()}
+	if _, err := n.openStores(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.snaps.export(); err == nil {
+		t.Error("a snapshot was exported before the compactions began")
+	}
+	if err := n.finishOpen(); err != nil {
+		t.Fatal(err)
+	}
+	_, err := n.snaps.export()
+	if err := errors.Join(err, n.AwaitCompactions(t.Context()), n.closeStores()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestDamageOfALargeTable: damage from before the start ends the node without a read, and the next Open refuses it.
 func TestDamageOfALargeTable(t *testing.T) {
 	cfg := largeOM(t)

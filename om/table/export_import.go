@@ -65,8 +65,11 @@ func (t *Txn) Export(w io.Writer) error {
 		}
 		rows++
 	}
-	if err := t.db.Verify(files...); err != nil {
-		return err
+	for _, id := range files {
+		_, err := w.Write(nil) // shows that the export does not hang
+		if err := errors.Join(err, t.db.Verify(id)); err != nil {
+			return err
+		}
 	}
 	out.Write(binary.BigEndian.AppendUint64([]byte{0}, rows))
 	if err := errors.Join(t.err, out.Flush()); err != nil {
