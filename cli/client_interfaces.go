@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
 // Keys is the part of *client.Client that works with keys.
@@ -62,6 +63,12 @@ type Users interface {
 	RevokeSecret(ctx context.Context, name string) error
 }
 
+// Targets is the part of *client.Client that manages the replication of buckets.
+type Targets interface {
+	storage.Targets
+	GetUpload(ctx context.Context, ref client.UploadRef) (client.Upload, error)
+}
+
 // Policies is the part of *client.Client that works with the policies of buckets and of IAM.
 type Policies interface {
 	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
@@ -110,6 +117,7 @@ type Cluster interface {
 	Redundancy
 	Users
 	Policies
+	Targets
 }
 
 var _ Cluster = (*client.Client)(nil)

@@ -38,6 +38,7 @@ const (
 	DocumentNotification = "notification"
 	DocumentWebsite      = "website"
 	DocumentLogging      = "logging"
+	DocumentReplication  = "replication" // only SetReplicationRules changes it
 )
 
 // Document is a configuration of a bucket, such as its policy. om stores it as one value.

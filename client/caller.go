@@ -33,3 +33,10 @@ func originOf(ctx context.Context) Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
 	return o
 }
+
+type asReplicaKey struct{}
+
+// AsReplica returns a context for changes that are copied from another store. They are not replicated.
+func AsReplica(ctx context.Context) context.Context {
+	return context.WithValue(ctx, asReplicaKey{}, true)
+}

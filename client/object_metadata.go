@@ -63,6 +63,8 @@ type Object struct {
 	LegalHoldOff bool        // the legal hold was removed; both false: there never was one
 	Encryption   *Encryption // nil: not encrypted
 	Imported     bool        // copied from another store, with the date of the original
+	// ReplicationStatus is PENDING, FAILED or COMPLETED if a rule is known to cover the version.
+	ReplicationStatus string
 	// SourceVersionID is the version that CopyObject copied.
 	SourceVersionID string
 
@@ -165,7 +167,7 @@ func keyFrom(k *ompb.KeyInfo) Object {
 func objectFrom(r *ompb.KeyResult) Object {
 	o := keyFrom(r.GetKey())
 	o.Bucket = bucketFrom(r.GetBucket())
-	o.SourceVersionID = r.GetSourceVersionId()
+	o.SourceVersionID, o.ReplicationStatus = r.GetSourceVersionId(), r.GetReplicationStatus()
 	o.blocks = blockList{
 		blocks: r.GetKey().GetBlocks(), locations: r.GetLocations(), kept: time.Duration(r.GetKeptNs()),
 	}

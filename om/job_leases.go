@@ -32,6 +32,13 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 
 // jobStatus returns how far the jobs are; nothing if this om does not lead.
 func (s *Server) jobStatus() []*ompb.JobStatus {
+	if s.currentTerm() == nil {
+		return nil
+	}
+	return s.withReplications(s.reportedJobs())
+}
+
+func (s *Server) reportedJobs() []*ompb.JobStatus {
 	if t := s.currentTerm(); t != nil {
 		return t.jobs.Status(time.Now())
 	}

@@ -82,6 +82,8 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 			return nil, err
 		}
 		return s.write(ctx, sealed)
+	case *ompb.Request_ChangeTargets:
+		return s.write(ctx, s.sealTarget(req))
 	case *ompb.Request_CreateSnapshot:
 		if op.CreateSnapshot.Schedule != "" {
 			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself takes scheduled snapshots")
@@ -185,7 +187,7 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 	err = s.node.View(func(tx *table.Txn) error {
 		resp = state.Read(tx, req)
 		s.addReported(tx, resp)
-		return nil
+		return s.completeTargets(resp)
 	})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/imported"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/readthrough"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/admin"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 	"github.com/mini-ozone/mini-ozone/s3g/veeam"
 	"github.com/mini-ozone/mini-ozone/s3g/website"
@@ -21,6 +22,9 @@ type optional struct {
 	minIO      *admin.Service
 	websites   *website.Service
 	accessLogs *accesslog.Service
+
+	replication    *replication.Service
+	replicationAPI replication.Operations
 }
 
 // withOptionalObjects returns a store that also serves Veeam's documents and the objects that an import has not copied
@@ -45,6 +49,9 @@ func newOptional(g *gateway) optional {
 		}),
 		websites:   website.New(g.objects),
 		accessLogs: accesslog.NewService(g.store, g.access, g.encryption),
+
+		replication:    &replication.Service{Store: g.history.Store, Encryption: g.encryption, Log: g.log},
+		replicationAPI: replication.Operations{Store: g.store, Access: g.access},
 	}
 }
 

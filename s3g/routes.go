@@ -74,7 +74,7 @@ func (g *gateway) routes() []row {
 	return slices.Concat(
 		g.objectRows(), g.objectPropertyRows(),
 		g.bucketRows(), g.bucketAccessRows(), g.bucketSettingRows(), g.bucketExtensionRows(), g.absentSettingRows(),
-		g.serviceRows(), g.endpointRows(),
+		g.replicationRows(), g.serviceRows(), g.endpointRows(),
 	)
 }
 
@@ -107,12 +107,12 @@ func (g *gateway) objectRows() []row {
 
 // objectPropertyRows are about the tags, ACLs and locks of objects.
 func (g *gateway) objectPropertyRows() []row {
-	a, o, b := g.access, g.objects, g.buckets
+	a, o, b, im := g.access, g.objects, g.buckets, imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
 		{method: "GET", sub: "tagging", op: "GetObjectTagging", params: versionParam,
 			handle: a.OfObject(o.GetObjectTagging)},
 		{method: "PUT", sub: "tagging", op: "PutObjectTagging", params: versionParam,
-			gives: objects.ReadObjectTags, handle: o.PutObjectTagging},
+			gives: objects.ReadObjectTags, handle: im.KeepsOriginal("s3:ReplicateTags", o.PutObjectTagging)},
 		{method: "DELETE", sub: "tagging", op: "DeleteObjectTagging", params: versionParam,
 			handle: o.DeleteObjectTagging},
 		{method: "GET", sub: "acl", op: "GetObjectAcl", params: versionParam, handle: a.OfObject(o.GetObjectACL)},
@@ -122,11 +122,11 @@ func (g *gateway) objectPropertyRows() []row {
 		{method: "GET", sub: "retention", op: "GetObjectRetention", params: versionParam,
 			handle: o.GetObjectRetention},
 		{method: "PUT", sub: "retention", op: "PutObjectRetention", params: versionParam,
-			gives: objects.ReadRetention, handle: o.PutObjectRetention},
+			gives: objects.ReadRetention, handle: im.KeepsOriginal("s3:ReplicateTags", o.PutObjectRetention)},
 		{method: "GET", sub: "legal-hold", op: "GetObjectLegalHold", params: versionParam,
 			handle: o.GetObjectLegalHold},
 		{method: "PUT", sub: "legal-hold", op: "PutObjectLegalHold", params: versionParam,
-			gives: objects.ReadLegalHold, handle: o.SetLock},
+			gives: objects.ReadLegalHold, handle: im.KeepsOriginal("s3:ReplicateTags", o.SetLock)},
 
 		// Preflight requests of browsers.
 		{method: "OPTIONS", op: "CORSPreflight", public: true, handle: b.Preflight},
@@ -282,19 +282,43 @@ func (g *gateway) bucketExtensionRows() []row {
 	})
 }
 
+// replicationRows are about the replication of a bucket to other stores.
+func (g *gateway) replicationRows() []row {
+	a, o := g.access, g.replicationAPI
+	return at(request.Bucket, []row{
+		{method: "GET", sub: "replication", op: "GetBucketReplication", action: "s3:GetReplicationConfiguration",
+			handle: g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
+				s3err.ReplicationConfigurationNotFound)},
+		{method: "PUT", sub: "replication", op: "PutBucketReplication",
+			action: "s3:PutReplicationConfiguration", handle: o.PutBucketReplication},
+		{method: "DELETE", sub: "replication", op: "DeleteBucketReplication",
+			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(o.DeleteBucketReplication)},
+
+		// MinIO's operations.
+		{method: "GET", sub: "replication-metrics", op: "GetBucketReplicationMetrics",
+			action: "s3:GetReplicationConfiguration", handle: a.OfBucket(o.GetMetrics)},
+		{method: "PUT", sub: "replication-reset", op: "ResetBucketReplication", params: []string{"arn", "reset-id"},
+			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(o.Resync)},
+		{method: "GET", sub: "replication-reset-status", op: "GetBucketResyncStatus", params: []string{"arn"},
+			action: "s3:GetReplicationConfiguration", handle: a.OfBucket(o.Resync)},
+
+		// For the web console. A target makes gateways call an address, so only administrators register one.
+		{method: "GET", sub: "ozone-targets", op: "ListBucketTargets",
+			action: "admin:GetBucketTarget", handle: a.OfBucket(o.ListTargets)},
+		{method: "POST", sub: "ozone-targets", op: "ChangeBucketTargets",
+			action: "admin:SetBucketTarget", handle: o.ChangeTargets},
+	})
+}
+
 // absentSettingRows are about settings that no bucket can have here, or that always have the same value.
 func (g *gateway) absentSettingRows() []row {
-	a, b := g.access, g.buckets
+	b := g.buckets
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "requestPayment", op: "GetBucketRequestPayment",
 			handle: b.FixedConfiguration(&s3xml.RequestPaymentConfiguration{Payer: "BucketOwner"})},
 		{method: "GET", sub: "accelerate", op: "GetBucketAccelerateConfiguration",
 			action: "s3:GetAccelerateConfiguration",
 			handle: b.FixedConfiguration(&s3xml.AccelerateConfiguration{})},
-		{method: "GET", sub: "replication", op: "GetBucketReplication", action: "s3:GetReplicationConfiguration",
-			handle: b.AbsentConfiguration(s3err.ReplicationConfigurationNotFound)},
-		{method: "DELETE", sub: "replication", op: "DeleteBucketReplication",
-			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(b.DeleteAbsent)},
 
 		// Preflight requests of browsers.
 		{method: "OPTIONS", op: "CORSPreflight", public: true, handle: b.Preflight},
@@ -319,7 +343,6 @@ func (g *gateway) absentSettingRows() []row {
 		{method: "GET", sub: "metrics", op: "GetBucketMetricsConfiguration"},
 		{method: "PUT", sub: "metrics", op: "PutBucketMetricsConfiguration"},
 		{method: "DELETE", sub: "metrics", op: "DeleteBucketMetricsConfiguration"},
-		{method: "PUT", sub: "replication", op: "PutBucketReplication"},
 		{method: "PUT", sub: "requestPayment", op: "PutBucketRequestPayment"},
 		{method: "GET", sub: "session", op: "CreateSession"},
 		{method: "POST", sub: "metadataConfiguration", op: "CreateBucketMetadataConfiguration"},

@@ -84,6 +84,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.gateway.health.check(ctx, store) // so that a store that responds is ready on return
 	s.watcher.Go(func() { s.watch(ctx) })
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
+	s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
 		Bool("secure", cfg.Secure).Msg("s3g started")
 	s.warnOpen()

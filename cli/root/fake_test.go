@@ -46,6 +46,7 @@ type openUsers struct {
 	cli.Users
 	cli.Policies
 	cli.History
+	cli.Targets
 }
 
 func (openUsers) NewSecret(context.Context, string) (string, error) {

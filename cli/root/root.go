@@ -73,6 +73,7 @@ func newRootCommand(s *cli.Session) *cobra.Command {
 		}
 	}
 	add(groupStore, sh.NewCommand(s), s3.NewCommand(s), mc.NewCommand(s), fs.NewCommand(s), sh.NewUndoCommand(s))
+	add(groupStore, s3.NewReplicateCommand(s))
 	add(groupAdmin, admin.NewCommand(s), debug.NewCommand(s), config.NewGetconfCommand(s), config.NewGenconfCommand(s))
 	add(groupServer,
 		local.NewCommand(s),

@@ -57,12 +57,13 @@ var rules = []rule{
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"cli/minio":     {"cmd/ozone/main.go", "cli/root/root.go"},
-	"s3g/minio":     {"s3g/optional.go"},
-	"s3g/migrate":   {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cli/s3/import"},
-	"s3g/website":   {"s3g/optional.go", "s3g/routes.go"},
-	"s3g/veeam":     {"s3g/optional.go"},
-	"s3g/accesslog": {"s3g/optional.go"},
+	"cli/minio":       {"cmd/ozone/main.go", "cli/root/root.go"},
+	"s3g/minio":       {"s3g/optional.go"},
+	"s3g/migrate":     {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cli/s3/import"},
+	"s3g/website":     {"s3g/optional.go", "s3g/routes.go"},
+	"s3g/replication": {"s3g/optional.go", "cli/s3/replicate"},
+	"s3g/veeam":       {"s3g/optional.go"},
+	"s3g/accesslog":   {"s3g/optional.go"},
 }
 
 func TestOptionalParts(t *testing.T) {

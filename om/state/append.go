@@ -51,6 +51,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	c.count(b, k.Key, amount{bytes: int64(r.Size)})
 	c.addReference(referenceOf(b, k), r.Blocks)
 	table.Keys.Extend(c.tx, c.index, row, k, &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts})
+	c.markWritten(b, k, true)
 	c.emit(b, createdEvent(r), k)
 	return keyResponse(b, k), nil
 }

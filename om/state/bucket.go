@@ -198,6 +198,7 @@ func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Res
 	if b.S3 {
 		table.S3Names.Delete(c.tx, []byte(b.Name))
 	}
+	c.removeTargets(b)
 	c.keepDeleted(b)
 	table.Buckets.Delete(c.tx, table.BucketKey(b.Volume, b.Name))
 	c.countBuckets(v, -1)

@@ -23,6 +23,10 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 		if err := checkCopied(b); err != nil {
 			return err
 		}
+		if change.Versioning == suspended && c.replicatesVersions(b) {
+			return ozerr.New(ozerr.InvalidBucketState,
+				"the versions of bucket %s are replicated, so versioning cannot be suspended", b.Name)
+		}
 		return setVersioning(b, change.Versioning)
 	case *ompb.SetBucket_UndoWindowNs:
 		return c.setWindow(b, change.UndoWindowNs, r.ProtectHistory)

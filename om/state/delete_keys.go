@@ -23,6 +23,8 @@ func (c *call) deleteKeys(r *ompb.DeleteKeys) (*ompb.Response, error) {
 		c.moved = 0
 		switch {
 		case errors.Is(err, ozerr.Unavailable): // do not even read the remaining keys
+		case r.Lifecycle && c.awaitsReplication(b, d):
+			err = ozerr.New(ozerr.PreconditionFailed, "the version has not been replicated yet")
 		case d.VersionId == "":
 			err = c.deleteKey(b, d, result)
 		default:

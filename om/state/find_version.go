@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -24,8 +25,16 @@ func isCurrent(v *ompb.KeyInfo) bool { return v.Latest && !v.DeleteMarker }
 
 // find returns a version of a key, or nil. id "" stands for the current version, which is never a
 // delete marker; other ids can be those of delete markers. Latest is set for the current
-// version.
+// version. The id may have either spelling.
 func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
+	v := c.findExactly(b, key, id)
+	if v != nil || !isVersionID(id) || FeatureLevel(c.tx) < ReplicationLevel {
+		return v
+	}
+	return c.findExactly(b, key, versionid.Other(id))
+}
+
+func (c *call) findExactly(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	row := table.ObjectKey(b.Id, key)
 	if id == "" {
 		return c.current(row)

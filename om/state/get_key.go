@@ -19,6 +19,9 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 		return nil, err
 	}
 	k := result.Key
+	if r.At == nil && !k.DeleteMarker {
+		result.ReplicationStatus = c.replicationStatus(b, k)
+	}
 	if r.Brief && r.VersionId == "" {
 		k.Blocks, k.Parts = nil, nil
 	}

@@ -29,6 +29,10 @@ var changes = newHandlers(
 	inBucket((*call).setKeyLock),
 	handle((*call).forgetEvents),
 
+	// Replication to other stores
+	inBucket((*call).changeTargets),
+	handle((*call).finishUnsent),
+
 	// Uploads
 	inBucket((*call).createUpload),
 	inUpload((*call).commitPart),
@@ -94,6 +98,10 @@ var reads = newHandlers(
 	inUpload((*call).getUpload),
 	inUpload((*call).listParts),
 	inBucket((*call).listUploads),
+
+	// Replication to other stores
+	handle((*call).listTargets),
+	handle((*call).listUnsent),
 
 	// Undo and snapshots
 	handle((*call).listAccidents),

@@ -69,6 +69,9 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 		k.Imported = false
 	}
 	k.Retention, k.LegalHold, k.LegalHoldOff = retentionFor(b, nil, c.latest()), false, false
+	if c.replicatesVersions(b) { // with its old date, a version that arrives from the other site could hide it
+		k.ModifiedNs = c.now()
+	}
 	c.keepAge(k, k)
 	c.putNewest(b, k, to)
 	c.emit(b, notification.CreatedCopy, k)

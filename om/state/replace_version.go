@@ -93,6 +93,8 @@ func (c *call) putMarker(b *ompb.BucketInfo, key string, old previous, modified 
 
 // storeNewest stores the newest version of a key, which may be a delete marker.
 func (c *call) storeNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, old previous) {
+	c.keepDateOrder(b, v)
+	c.markWritten(b, v, true)
 	c.retireCurrent(b, old, v)
 	if !v.DeleteMarker {
 		table.Keys.Put(c.tx, c.index, table.ObjectKey(b.Id, v.Key), v)
@@ -108,6 +110,7 @@ func (c *call) storeNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, old previous) {
 
 // storeOlder stores a version that is not the newest of its key.
 func (c *call) storeOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) {
+	c.markWritten(b, v, false)
 	table.Versions.Put(c.tx, c.index, versionRow(b, v), v)
 	c.placeNull(b, v)
 }
@@ -145,6 +148,9 @@ func (c *call) retireCurrent(b *ompb.BucketInfo, old previous, next *ompb.KeyInf
 // remove removes a version, which may become a past version. next replaces it, and may share its
 // blocks; it is nil if nothing does.
 func (c *call) remove(b *ompb.BucketInfo, v, next *ompb.KeyInfo) {
+	if next == nil {
+		c.markRemoved(b, v)
+	}
 	c.forgetForeignID(b, v)
 	c.count(b, v.Key, amount{}.minus(sizeOf(v)))
 	if !c.moveToPast(b, v, next) {
@@ -189,6 +195,7 @@ func (c *call) promote(b *ompb.BucketInfo, key string, p position) {
 func (c *call) changeInPlace(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	rows, row := rowOf(b, v)
 	rows.Change(c.tx, row, v)
+	c.markChanged(b, v)
 	if h := c.history(b); h.Objects > 0 && (b.Versioning != "" || v.CurrentSince > v.Generation) { // see keepTags
 		c.changeCopies(b, v)
 	}

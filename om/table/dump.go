@@ -26,7 +26,7 @@ func Tables() []Dumped {
 		dumped("containers", Containers), dumped("nodes", Nodes), dumped("documents", Documents),
 		dumped("usage", Usage.rows), dumped("events", Events),
 		{"past", Past.dump}, dumped("removals", Removals), dumped("snapshots", Snapshots),
-		dumped("histories", Histories.rows),
+		dumped("histories", Histories.rows), dumped("unsent", Unsent),
 	}
 }
 

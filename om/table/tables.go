@@ -43,6 +43,13 @@ var (
 	ClusterHistory = decodedOf[ompb.ClusterHistory]('Z')
 )
 
+// The tables of the replication of buckets.
+var (
+	Targets     = decodedOf[ompb.ReplicationTargets]('x')
+	Unsent      = rowsOf[ompb.Unsent]('Q')
+	UnsentCount = Raw{'r'}
+)
+
 // Keys holds the current version of each key, in rows named by ObjectKey. Versions holds all other
 // versions and the delete markers, in rows named by VersionKey. Past holds the past versions, in rows
 // named by PastKey. The package comment describes the rows.

@@ -132,7 +132,7 @@ func (x AllocateBlocks_Body) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AllocateBlocks_Body.Descriptor instead.
 func (AllocateBlocks_Body) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73, 0}
 }
 
 type ControlReplication_Action int32
@@ -187,7 +187,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97, 0}
 }
 
 type Problem_Severity int32
@@ -236,7 +236,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109, 0}
 }
 
 type ChangeGroup_Action int32
@@ -291,7 +291,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114, 0}
 }
 
 type GetSecret_Action int32
@@ -343,7 +343,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148, 0}
 }
 
 type Request struct {
@@ -370,6 +370,8 @@ type Request struct {
 	UserAgent     string `protobuf:"bytes,103,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"`
 	// The user or role of IAM that acts for `user`, for the history of buckets; "": user. om removes it too.
 	Actor string `protobuf:"bytes,240,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The change was copied from another store, so it is not replicated. om removes it too.
+	Replica bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Request_CreateVolume
@@ -382,6 +384,10 @@ type Request struct {
 	//	*Request_ListBuckets
 	//	*Request_SetBucket
 	//	*Request_GetBucketDocument
+	//	*Request_ChangeTargets
+	//	*Request_ListTargets
+	//	*Request_ListUnsent
+	//	*Request_FinishUnsent
 	//	*Request_CommitKey
 	//	*Request_GetKey
 	//	*Request_ListKeys
@@ -586,6 +592,13 @@ func (x *Request) GetActor() string {
 	return ""
 }
 
+func (x *Request) GetReplica() bool {
+	if x != nil {
+		return x.Replica
+	}
+	return false
+}
+
 func (x *Request) GetOp() isRequest_Op {
 	if x != nil {
 		return x.Op
@@ -678,6 +691,42 @@ func (x *Request) GetGetBucketDocument() *GetBucketDocument {
 	if x != nil {
 		if x, ok := x.Op.(*Request_GetBucketDocument); ok {
 			return x.GetBucketDocument
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetChangeTargets() *ChangeTargets {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ChangeTargets); ok {
+			return x.ChangeTargets
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListTargets() *ListTargets {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ListTargets); ok {
+			return x.ListTargets
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListUnsent() *ListUnsent {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ListUnsent); ok {
+			return x.ListUnsent
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetFinishUnsent() *FinishUnsent {
+	if x != nil {
+		if x, ok := x.Op.(*Request_FinishUnsent); ok {
+			return x.FinishUnsent
 		}
 	}
 	return nil
@@ -1492,6 +1541,22 @@ type Request_GetBucketDocument struct {
 	GetBucketDocument *GetBucketDocument `protobuf:"bytes,25,opt,name=get_bucket_document,json=getBucketDocument,proto3,oneof"`
 }
 
+type Request_ChangeTargets struct {
+	ChangeTargets *ChangeTargets `protobuf:"bytes,201,opt,name=change_targets,json=changeTargets,proto3,oneof"`
+}
+
+type Request_ListTargets struct {
+	ListTargets *ListTargets `protobuf:"bytes,202,opt,name=list_targets,json=listTargets,proto3,oneof"`
+}
+
+type Request_ListUnsent struct {
+	ListUnsent *ListUnsent `protobuf:"bytes,203,opt,name=list_unsent,json=listUnsent,proto3,oneof"`
+}
+
+type Request_FinishUnsent struct {
+	FinishUnsent *FinishUnsent `protobuf:"bytes,204,opt,name=finish_unsent,json=finishUnsent,proto3,oneof"`
+}
+
 type Request_CommitKey struct {
 	CommitKey *CommitKey `protobuf:"bytes,30,opt,name=commit_key,json=commitKey,proto3,oneof"`
 }
@@ -1852,6 +1917,14 @@ func (*Request_SetBucket) isRequest_Op() {}
 
 func (*Request_GetBucketDocument) isRequest_Op() {}
 
+func (*Request_ChangeTargets) isRequest_Op() {}
+
+func (*Request_ListTargets) isRequest_Op() {}
+
+func (*Request_ListUnsent) isRequest_Op() {}
+
+func (*Request_FinishUnsent) isRequest_Op() {}
+
 func (*Request_CommitKey) isRequest_Op() {}
 
 func (*Request_GetKey) isRequest_Op() {}
@@ -2123,6 +2196,8 @@ type Response struct {
 	//	*Response_Usage
 	//	*Response_Status
 	//	*Response_JobLease
+	//	*Response_Targets
+	//	*Response_Unsent
 	//	*Response_Adoption
 	//	*Response_UndoPlan
 	//	*Response_Accidents
@@ -2459,6 +2534,24 @@ func (x *Response) GetJobLease() *JobLease {
 	return nil
 }
 
+func (x *Response) GetTargets() *ReplicationTargets {
+	if x != nil {
+		if x, ok := x.Result.(*Response_Targets); ok {
+			return x.Targets
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetUnsent() *UnsentList {
+	if x != nil {
+		if x, ok := x.Result.(*Response_Unsent); ok {
+			return x.Unsent
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetAdoption() *Adoption {
 	if x != nil {
 		if x, ok := x.Result.(*Response_Adoption); ok {
@@ -2659,6 +2752,14 @@ type Response_JobLease struct {
 	JobLease *JobLease `protobuf:"bytes,200,opt,name=job_lease,json=jobLease,proto3,oneof"`
 }
 
+type Response_Targets struct {
+	Targets *ReplicationTargets `protobuf:"bytes,201,opt,name=targets,proto3,oneof"`
+}
+
+type Response_Unsent struct {
+	Unsent *UnsentList `protobuf:"bytes,202,opt,name=unsent,proto3,oneof"`
+}
+
 type Response_Adoption struct {
 	Adoption *Adoption `protobuf:"bytes,360,opt,name=adoption,proto3,oneof"`
 }
@@ -2752,6 +2853,10 @@ func (*Response_Usage) isResponse_Result() {}
 func (*Response_Status) isResponse_Result() {}
 
 func (*Response_JobLease) isResponse_Result() {}
+
+func (*Response_Targets) isResponse_Result() {}
+
+func (*Response_Unsent) isResponse_Result() {}
 
 func (*Response_Adoption) isResponse_Result() {}
 
@@ -4682,6 +4787,191 @@ func (x *ReplicationConfig) GetScheme() string {
 	return ""
 }
 
+// ChangeTargets changes the replication of a bucket to other stores. The response has the target that it names.
+type ChangeTargets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	ExpectedOwner string                 `protobuf:"bytes,2,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
+	Target        uint64                 `protobuf:"varint,3,opt,name=target,proto3" json:"target,omitempty"` // with address, 0 means the target with that URL and bucket, or a new one
+	// Types that are valid to be assigned to Change:
+	//
+	//	*ChangeTargets_Address
+	//	*ChangeTargets_Remove
+	//	*ChangeTargets_Resync
+	//	*ChangeTargets_Rules_
+	Change        isChangeTargets_Change `protobuf_oneof:"change"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeTargets) Reset() {
+	*x = ChangeTargets{}
+	mi := &file_ompb_om_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeTargets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeTargets) ProtoMessage() {}
+
+func (x *ChangeTargets) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeTargets.ProtoReflect.Descriptor instead.
+func (*ChangeTargets) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ChangeTargets) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *ChangeTargets) GetExpectedOwner() string {
+	if x != nil {
+		return x.ExpectedOwner
+	}
+	return ""
+}
+
+func (x *ChangeTargets) GetTarget() uint64 {
+	if x != nil {
+		return x.Target
+	}
+	return 0
+}
+
+func (x *ChangeTargets) GetChange() isChangeTargets_Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *ChangeTargets) GetAddress() *TargetAddress {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeTargets_Address); ok {
+			return x.Address
+		}
+	}
+	return nil
+}
+
+func (x *ChangeTargets) GetRemove() bool {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeTargets_Remove); ok {
+			return x.Remove
+		}
+	}
+	return false
+}
+
+func (x *ChangeTargets) GetResync() bool {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeTargets_Resync); ok {
+			return x.Resync
+		}
+	}
+	return false
+}
+
+func (x *ChangeTargets) GetRules() *ChangeTargets_Rules {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeTargets_Rules_); ok {
+			return x.Rules
+		}
+	}
+	return nil
+}
+
+type isChangeTargets_Change interface {
+	isChangeTargets_Change()
+}
+
+type ChangeTargets_Address struct {
+	Address *TargetAddress `protobuf:"bytes,4,opt,name=address,proto3,oneof"`
+}
+
+type ChangeTargets_Remove struct {
+	Remove bool `protobuf:"varint,5,opt,name=remove,proto3,oneof"`
+}
+
+type ChangeTargets_Resync struct {
+	Resync bool `protobuf:"varint,6,opt,name=resync,proto3,oneof"` // marks all versions that the rules of the target select
+}
+
+type ChangeTargets_Rules_ struct {
+	Rules *ChangeTargets_Rules `protobuf:"bytes,7,opt,name=rules,proto3,oneof"` // of all targets
+}
+
+func (*ChangeTargets_Address) isChangeTargets_Change() {}
+
+func (*ChangeTargets_Remove) isChangeTargets_Change() {}
+
+func (*ChangeTargets_Resync) isChangeTargets_Change() {}
+
+func (*ChangeTargets_Rules_) isChangeTargets_Change() {}
+
+// ListTargets returns the targets of a bucket without their secrets. Without a bucket, it returns those of all buckets
+// for which there is work.
+type ListTargets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTargets) Reset() {
+	*x = ListTargets{}
+	mi := &file_ompb_om_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTargets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTargets) ProtoMessage() {}
+
+func (x *ListTargets) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTargets.ProtoReflect.Descriptor instead.
+func (*ListTargets) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ListTargets) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
 // BucketDocument is a configuration of a bucket, such as a policy or CORS rules. om parses only
 // lifecycle and notification documents. Their content is a message (see below).
 type BucketDocument struct {
@@ -4697,7 +4987,7 @@ type BucketDocument struct {
 
 func (x *BucketDocument) Reset() {
 	*x = BucketDocument{}
-	mi := &file_ompb_om_proto_msgTypes[27]
+	mi := &file_ompb_om_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +4999,7 @@ func (x *BucketDocument) String() string {
 func (*BucketDocument) ProtoMessage() {}
 
 func (x *BucketDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[27]
+	mi := &file_ompb_om_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +5012,7 @@ func (x *BucketDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDocument.ProtoReflect.Descriptor instead.
 func (*BucketDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{27}
+	return file_ompb_om_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BucketDocument) GetKind() string {
@@ -4765,7 +5055,7 @@ type GetBucketDocument struct {
 
 func (x *GetBucketDocument) Reset() {
 	*x = GetBucketDocument{}
-	mi := &file_ompb_om_proto_msgTypes[28]
+	mi := &file_ompb_om_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +5067,7 @@ func (x *GetBucketDocument) String() string {
 func (*GetBucketDocument) ProtoMessage() {}
 
 func (x *GetBucketDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[28]
+	mi := &file_ompb_om_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +5080,7 @@ func (x *GetBucketDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketDocument.ProtoReflect.Descriptor instead.
 func (*GetBucketDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{28}
+	return file_ompb_om_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetBucketDocument) GetRef() *BucketRef {
@@ -4832,7 +5122,7 @@ type Lifecycle struct {
 
 func (x *Lifecycle) Reset() {
 	*x = Lifecycle{}
-	mi := &file_ompb_om_proto_msgTypes[29]
+	mi := &file_ompb_om_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +5134,7 @@ func (x *Lifecycle) String() string {
 func (*Lifecycle) ProtoMessage() {}
 
 func (x *Lifecycle) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[29]
+	mi := &file_ompb_om_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +5147,7 @@ func (x *Lifecycle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lifecycle.ProtoReflect.Descriptor instead.
 func (*Lifecycle) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{29}
+	return file_ompb_om_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Lifecycle) GetRules() []*LifecycleRule {
@@ -4899,7 +5189,7 @@ type LifecycleRule struct {
 
 func (x *LifecycleRule) Reset() {
 	*x = LifecycleRule{}
-	mi := &file_ompb_om_proto_msgTypes[30]
+	mi := &file_ompb_om_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4911,7 +5201,7 @@ func (x *LifecycleRule) String() string {
 func (*LifecycleRule) ProtoMessage() {}
 
 func (x *LifecycleRule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[30]
+	mi := &file_ompb_om_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +5214,7 @@ func (x *LifecycleRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleRule.ProtoReflect.Descriptor instead.
 func (*LifecycleRule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{30}
+	return file_ompb_om_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LifecycleRule) GetId() string {
@@ -5058,7 +5348,7 @@ type Transition struct {
 
 func (x *Transition) Reset() {
 	*x = Transition{}
-	mi := &file_ompb_om_proto_msgTypes[31]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5070,7 +5360,7 @@ func (x *Transition) String() string {
 func (*Transition) ProtoMessage() {}
 
 func (x *Transition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[31]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5083,7 +5373,7 @@ func (x *Transition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transition.ProtoReflect.Descriptor instead.
 func (*Transition) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{31}
+	return file_ompb_om_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Transition) GetDays() uint32 {
@@ -5124,7 +5414,7 @@ type Notification struct {
 
 func (x *Notification) Reset() {
 	*x = Notification{}
-	mi := &file_ompb_om_proto_msgTypes[32]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5426,7 @@ func (x *Notification) String() string {
 func (*Notification) ProtoMessage() {}
 
 func (x *Notification) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[32]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5439,7 @@ func (x *Notification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notification.ProtoReflect.Descriptor instead.
 func (*Notification) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{32}
+	return file_ompb_om_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Notification) GetTargets() []*NotificationTarget {
@@ -5173,7 +5463,7 @@ type NotificationTarget struct {
 
 func (x *NotificationTarget) Reset() {
 	*x = NotificationTarget{}
-	mi := &file_ompb_om_proto_msgTypes[33]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5185,7 +5475,7 @@ func (x *NotificationTarget) String() string {
 func (*NotificationTarget) ProtoMessage() {}
 
 func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[33]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5198,7 +5488,7 @@ func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationTarget.ProtoReflect.Descriptor instead.
 func (*NotificationTarget) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{33}
+	return file_ompb_om_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NotificationTarget) GetId() string {
@@ -5253,7 +5543,7 @@ type BucketList struct {
 
 func (x *BucketList) Reset() {
 	*x = BucketList{}
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5265,7 +5555,7 @@ func (x *BucketList) String() string {
 func (*BucketList) ProtoMessage() {}
 
 func (x *BucketList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5278,7 +5568,7 @@ func (x *BucketList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketList.ProtoReflect.Descriptor instead.
 func (*BucketList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{34}
+	return file_ompb_om_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BucketList) GetBuckets() []*BucketInfo {
@@ -5308,7 +5598,7 @@ type KeyMeta struct {
 
 func (x *KeyMeta) Reset() {
 	*x = KeyMeta{}
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5320,7 +5610,7 @@ func (x *KeyMeta) String() string {
 func (*KeyMeta) ProtoMessage() {}
 
 func (x *KeyMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5333,7 +5623,7 @@ func (x *KeyMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyMeta.ProtoReflect.Descriptor instead.
 func (*KeyMeta) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{35}
+	return file_ompb_om_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeyMeta) GetMetadata() map[string]string {
@@ -5377,7 +5667,7 @@ type Checksum struct {
 
 func (x *Checksum) Reset() {
 	*x = Checksum{}
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5389,7 +5679,7 @@ func (x *Checksum) String() string {
 func (*Checksum) ProtoMessage() {}
 
 func (x *Checksum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5402,7 +5692,7 @@ func (x *Checksum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checksum.ProtoReflect.Descriptor instead.
 func (*Checksum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{36}
+	return file_ompb_om_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Checksum) GetAlgorithm() string {
@@ -5440,7 +5730,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5452,7 +5742,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5465,7 +5755,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{37}
+	return file_ompb_om_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Part) GetNumber() uint32 {
@@ -5545,7 +5835,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5847,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5860,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{38}
+	return file_ompb_om_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeyInfo) GetKey() string {
@@ -5768,7 +6058,7 @@ type Appends struct {
 
 func (x *Appends) Reset() {
 	*x = Appends{}
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +6070,7 @@ func (x *Appends) String() string {
 func (*Appends) ProtoMessage() {}
 
 func (x *Appends) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +6083,7 @@ func (x *Appends) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appends.ProtoReflect.Descriptor instead.
 func (*Appends) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{39}
+	return file_ompb_om_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Appends) GetParts() uint32 {
@@ -5828,7 +6118,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5840,7 +6130,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5853,7 +6143,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{40}
+	return file_ompb_om_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Retention) GetMode() string {
@@ -5892,7 +6182,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5904,7 +6194,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5917,7 +6207,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{41}
+	return file_ompb_om_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Encryption) GetKind() string {
@@ -6010,7 +6300,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6022,7 +6312,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6035,7 +6325,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{42}
+	return file_ompb_om_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Condition) GetIfMatch() []string {
@@ -6122,7 +6412,7 @@ type CommitKey struct {
 
 func (x *CommitKey) Reset() {
 	*x = CommitKey{}
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6424,7 @@ func (x *CommitKey) String() string {
 func (*CommitKey) ProtoMessage() {}
 
 func (x *CommitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6437,7 @@ func (x *CommitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKey.ProtoReflect.Descriptor instead.
 func (*CommitKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{43}
+	return file_ompb_om_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CommitKey) GetRef() *BucketRef {
@@ -6292,7 +6582,7 @@ type GetKey struct {
 
 func (x *GetKey) Reset() {
 	*x = GetKey{}
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6304,7 +6594,7 @@ func (x *GetKey) String() string {
 func (*GetKey) ProtoMessage() {}
 
 func (x *GetKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6317,7 +6607,7 @@ func (x *GetKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKey.ProtoReflect.Descriptor instead.
 func (*GetKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{44}
+	return file_ompb_om_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetKey) GetRef() *BucketRef {
@@ -6368,17 +6658,18 @@ type KeyResult struct {
 	Key    *KeyInfo               `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Bucket *BucketInfo            `protobuf:"bytes,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	// container id → replicas, for every container in key.blocks.
-	Locations       map[uint64]*Replicas `protobuf:"bytes,3,rep,name=locations,proto3" json:"locations,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	SourceVersionId string               `protobuf:"bytes,4,opt,name=source_version_id,json=sourceVersionId,proto3" json:"source_version_id,omitempty"` // CopyKey: the version that was copied, "" if its bucket never had versions
-	KeptNs          int64                `protobuf:"varint,5,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`                             // GetKey: to read blocks for longer, a client sends KeepBlocks three times in each such period
-	AtIndex         uint64               `protobuf:"varint,220,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                        // GetKey with `at`: as in KeyList
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	Locations         map[uint64]*Replicas `protobuf:"bytes,3,rep,name=locations,proto3" json:"locations,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	SourceVersionId   string               `protobuf:"bytes,4,opt,name=source_version_id,json=sourceVersionId,proto3" json:"source_version_id,omitempty"`       // CopyKey: the version that was copied, "" if its bucket never had versions
+	KeptNs            int64                `protobuf:"varint,5,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`                                   // GetKey: to read blocks for longer, a client sends KeepBlocks three times in each such period
+	ReplicationStatus string               `protobuf:"bytes,200,opt,name=replication_status,json=replicationStatus,proto3" json:"replication_status,omitempty"` // GetKey: PENDING, FAILED or COMPLETED; "": no rule is known to cover the version
+	AtIndex           uint64               `protobuf:"varint,220,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                              // GetKey with `at`: as in KeyList
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6390,7 +6681,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6403,7 +6694,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{45}
+	return file_ompb_om_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *KeyResult) GetKey() *KeyInfo {
@@ -6441,6 +6732,13 @@ func (x *KeyResult) GetKeptNs() int64 {
 	return 0
 }
 
+func (x *KeyResult) GetReplicationStatus() string {
+	if x != nil {
+		return x.ReplicationStatus
+	}
+	return ""
+}
+
 func (x *KeyResult) GetAtIndex() uint64 {
 	if x != nil {
 		return x.AtIndex
@@ -6458,7 +6756,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6470,7 +6768,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6483,7 +6781,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{46}
+	return file_ompb_om_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Replicas) GetNodes() []*commonpb.Node {
@@ -6516,7 +6814,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6528,7 +6826,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6541,7 +6839,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{47}
+	return file_ompb_om_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListKeys) GetRef() *BucketRef {
@@ -6617,7 +6915,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6629,7 +6927,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +6940,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+	return file_ompb_om_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeyList) GetKeys() []*KeyInfo {
@@ -6697,7 +6995,7 @@ type ListVersions struct {
 
 func (x *ListVersions) Reset() {
 	*x = ListVersions{}
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +7007,7 @@ func (x *ListVersions) String() string {
 func (*ListVersions) ProtoMessage() {}
 
 func (x *ListVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +7020,7 @@ func (x *ListVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
 func (*ListVersions) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+	return file_ompb_om_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListVersions) GetRef() *BucketRef {
@@ -6794,7 +7092,7 @@ type VersionList struct {
 
 func (x *VersionList) Reset() {
 	*x = VersionList{}
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6806,7 +7104,7 @@ func (x *VersionList) String() string {
 func (*VersionList) ProtoMessage() {}
 
 func (x *VersionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6819,7 +7117,7 @@ func (x *VersionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionList.ProtoReflect.Descriptor instead.
 func (*VersionList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+	return file_ompb_om_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VersionList) GetVersions() []*KeyInfo {
@@ -6869,7 +7167,7 @@ type DeleteKeys struct {
 
 func (x *DeleteKeys) Reset() {
 	*x = DeleteKeys{}
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6881,7 +7179,7 @@ func (x *DeleteKeys) String() string {
 func (*DeleteKeys) ProtoMessage() {}
 
 func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6894,7 +7192,7 @@ func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeys.ProtoReflect.Descriptor instead.
 func (*DeleteKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+	return file_ompb_om_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteKeys) GetRef() *BucketRef {
@@ -6945,7 +7243,7 @@ type KeyToDelete struct {
 
 func (x *KeyToDelete) Reset() {
 	*x = KeyToDelete{}
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6957,7 +7255,7 @@ func (x *KeyToDelete) String() string {
 func (*KeyToDelete) ProtoMessage() {}
 
 func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6970,7 +7268,7 @@ func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToDelete.ProtoReflect.Descriptor instead.
 func (*KeyToDelete) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+	return file_ompb_om_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *KeyToDelete) GetKey() string {
@@ -7052,7 +7350,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7064,7 +7362,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7077,7 +7375,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+	return file_ompb_om_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -7101,7 +7399,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7411,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7424,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+	return file_ompb_om_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteResult) GetKey() string {
@@ -7200,7 +7498,7 @@ type CopyKey struct {
 
 func (x *CopyKey) Reset() {
 	*x = CopyKey{}
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7212,7 +7510,7 @@ func (x *CopyKey) String() string {
 func (*CopyKey) ProtoMessage() {}
 
 func (x *CopyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7225,7 +7523,7 @@ func (x *CopyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyKey.ProtoReflect.Descriptor instead.
 func (*CopyKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{55}
+	return file_ompb_om_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CopyKey) GetSource() *BucketRef {
@@ -7372,7 +7670,7 @@ type RenameKey struct {
 
 func (x *RenameKey) Reset() {
 	*x = RenameKey{}
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7384,7 +7682,7 @@ func (x *RenameKey) String() string {
 func (*RenameKey) ProtoMessage() {}
 
 func (x *RenameKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7397,7 +7695,7 @@ func (x *RenameKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameKey.ProtoReflect.Descriptor instead.
 func (*RenameKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{56}
+	return file_ompb_om_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RenameKey) GetRef() *BucketRef {
@@ -7470,7 +7768,7 @@ type SetKeyTags struct {
 
 func (x *SetKeyTags) Reset() {
 	*x = SetKeyTags{}
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7482,7 +7780,7 @@ func (x *SetKeyTags) String() string {
 func (*SetKeyTags) ProtoMessage() {}
 
 func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7495,7 +7793,7 @@ func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyTags.ProtoReflect.Descriptor instead.
 func (*SetKeyTags) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{57}
+	return file_ompb_om_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetKeyTags) GetRef() *BucketRef {
@@ -7554,7 +7852,7 @@ type SetKeyACL struct {
 
 func (x *SetKeyACL) Reset() {
 	*x = SetKeyACL{}
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7566,7 +7864,7 @@ func (x *SetKeyACL) String() string {
 func (*SetKeyACL) ProtoMessage() {}
 
 func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7579,7 +7877,7 @@ func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyACL.ProtoReflect.Descriptor instead.
 func (*SetKeyACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{58}
+	return file_ompb_om_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetKeyACL) GetRef() *BucketRef {
@@ -7643,7 +7941,7 @@ type SetKeyLock struct {
 
 func (x *SetKeyLock) Reset() {
 	*x = SetKeyLock{}
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7655,7 +7953,7 @@ func (x *SetKeyLock) String() string {
 func (*SetKeyLock) ProtoMessage() {}
 
 func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7668,7 +7966,7 @@ func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyLock.ProtoReflect.Descriptor instead.
 func (*SetKeyLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{59}
+	return file_ompb_om_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetKeyLock) GetRef() *BucketRef {
@@ -7769,7 +8067,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7781,7 +8079,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7794,7 +8092,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{60}
+	return file_ompb_om_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CreateUpload) GetRef() *BucketRef {
@@ -7917,7 +8215,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8227,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8240,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{61}
+	return file_ompb_om_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *UploadInfo) GetCounted() bool {
@@ -8097,7 +8395,7 @@ type GetUpload struct {
 
 func (x *GetUpload) Reset() {
 	*x = GetUpload{}
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8109,7 +8407,7 @@ func (x *GetUpload) String() string {
 func (*GetUpload) ProtoMessage() {}
 
 func (x *GetUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8122,7 +8420,7 @@ func (x *GetUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpload.ProtoReflect.Descriptor instead.
 func (*GetUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{62}
+	return file_ompb_om_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetUpload) GetRef() *BucketRef {
@@ -8172,7 +8470,7 @@ type CommitPart struct {
 
 func (x *CommitPart) Reset() {
 	*x = CommitPart{}
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8184,7 +8482,7 @@ func (x *CommitPart) String() string {
 func (*CommitPart) ProtoMessage() {}
 
 func (x *CommitPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8197,7 +8495,7 @@ func (x *CommitPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPart.ProtoReflect.Descriptor instead.
 func (*CommitPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{63}
+	return file_ompb_om_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CommitPart) GetRef() *BucketRef {
@@ -8292,7 +8590,7 @@ type PartInfo struct {
 
 func (x *PartInfo) Reset() {
 	*x = PartInfo{}
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8304,7 +8602,7 @@ func (x *PartInfo) String() string {
 func (*PartInfo) ProtoMessage() {}
 
 func (x *PartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8317,7 +8615,7 @@ func (x *PartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartInfo.ProtoReflect.Descriptor instead.
 func (*PartInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{64}
+	return file_ompb_om_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PartInfo) GetNumber() uint32 {
@@ -8383,7 +8681,7 @@ type ListParts struct {
 
 func (x *ListParts) Reset() {
 	*x = ListParts{}
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8395,7 +8693,7 @@ func (x *ListParts) String() string {
 func (*ListParts) ProtoMessage() {}
 
 func (x *ListParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8408,7 +8706,7 @@ func (x *ListParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParts.ProtoReflect.Descriptor instead.
 func (*ListParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{65}
+	return file_ompb_om_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListParts) GetRef() *BucketRef {
@@ -8464,7 +8762,7 @@ type PartList struct {
 
 func (x *PartList) Reset() {
 	*x = PartList{}
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8476,7 +8774,7 @@ func (x *PartList) String() string {
 func (*PartList) ProtoMessage() {}
 
 func (x *PartList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8489,7 +8787,7 @@ func (x *PartList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartList.ProtoReflect.Descriptor instead.
 func (*PartList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{66}
+	return file_ompb_om_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PartList) GetParts() []*PartInfo {
@@ -8532,7 +8830,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8842,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8855,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{67}
+	return file_ompb_om_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CompleteUpload) GetRef() *BucketRef {
@@ -8649,7 +8947,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8661,7 +8959,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8674,7 +8972,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{68}
+	return file_ompb_om_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AbortUpload) GetRef() *BucketRef {
@@ -8720,7 +9018,7 @@ type ListUploads struct {
 
 func (x *ListUploads) Reset() {
 	*x = ListUploads{}
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8732,7 +9030,7 @@ func (x *ListUploads) String() string {
 func (*ListUploads) ProtoMessage() {}
 
 func (x *ListUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8745,7 +9043,7 @@ func (x *ListUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploads.ProtoReflect.Descriptor instead.
 func (*ListUploads) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{69}
+	return file_ompb_om_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListUploads) GetRef() *BucketRef {
@@ -8810,7 +9108,7 @@ type UploadList struct {
 
 func (x *UploadList) Reset() {
 	*x = UploadList{}
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8822,7 +9120,7 @@ func (x *UploadList) String() string {
 func (*UploadList) ProtoMessage() {}
 
 func (x *UploadList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8835,7 +9133,7 @@ func (x *UploadList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadList.ProtoReflect.Descriptor instead.
 func (*UploadList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{70}
+	return file_ompb_om_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UploadList) GetUploads() []*UploadInfo {
@@ -8892,7 +9190,7 @@ type AllocateBlocks struct {
 
 func (x *AllocateBlocks) Reset() {
 	*x = AllocateBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8904,7 +9202,7 @@ func (x *AllocateBlocks) String() string {
 func (*AllocateBlocks) ProtoMessage() {}
 
 func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8917,7 +9215,7 @@ func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateBlocks.ProtoReflect.Descriptor instead.
 func (*AllocateBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AllocateBlocks) GetCount() uint32 {
@@ -8988,7 +9286,7 @@ type BlockLeases struct {
 
 func (x *BlockLeases) Reset() {
 	*x = BlockLeases{}
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9298,7 @@ func (x *BlockLeases) String() string {
 func (*BlockLeases) ProtoMessage() {}
 
 func (x *BlockLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9311,7 @@ func (x *BlockLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLeases.ProtoReflect.Descriptor instead.
 func (*BlockLeases) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{72}
+	return file_ompb_om_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *BlockLeases) GetLeases() []*BlockLease {
@@ -9057,7 +9355,7 @@ type BlockLease struct {
 
 func (x *BlockLease) Reset() {
 	*x = BlockLease{}
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9069,7 +9367,7 @@ func (x *BlockLease) String() string {
 func (*BlockLease) ProtoMessage() {}
 
 func (x *BlockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9082,7 +9380,7 @@ func (x *BlockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLease.ProtoReflect.Descriptor instead.
 func (*BlockLease) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73}
+	return file_ompb_om_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *BlockLease) GetId() *commonpb.BlockID {
@@ -9133,7 +9431,7 @@ type ReportBadReplica struct {
 
 func (x *ReportBadReplica) Reset() {
 	*x = ReportBadReplica{}
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9145,7 +9443,7 @@ func (x *ReportBadReplica) String() string {
 func (*ReportBadReplica) ProtoMessage() {}
 
 func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9158,7 +9456,7 @@ func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBadReplica.ProtoReflect.Descriptor instead.
 func (*ReportBadReplica) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{74}
+	return file_ompb_om_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReportBadReplica) GetBlock() *commonpb.BlockID {
@@ -9200,7 +9498,7 @@ type KeepBlocks struct {
 
 func (x *KeepBlocks) Reset() {
 	*x = KeepBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9212,7 +9510,7 @@ func (x *KeepBlocks) String() string {
 func (*KeepBlocks) ProtoMessage() {}
 
 func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9225,7 +9523,7 @@ func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepBlocks.ProtoReflect.Descriptor instead.
 func (*KeepBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{75}
+	return file_ompb_om_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *KeepBlocks) GetBlocks() []*commonpb.BlockID {
@@ -9246,7 +9544,7 @@ type ReleaseBlocks struct {
 
 func (x *ReleaseBlocks) Reset() {
 	*x = ReleaseBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9258,7 +9556,7 @@ func (x *ReleaseBlocks) String() string {
 func (*ReleaseBlocks) ProtoMessage() {}
 
 func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9271,7 +9569,7 @@ func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBlocks.ProtoReflect.Descriptor instead.
 func (*ReleaseBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{76}
+	return file_ompb_om_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReleaseBlocks) GetBlocks() []*commonpb.Block {
@@ -9314,7 +9612,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9326,7 +9624,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9339,7 +9637,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{77}
+	return file_ompb_om_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ContainerInfo) GetId() uint64 {
@@ -9479,7 +9777,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9491,7 +9789,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9504,7 +9802,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{78}
+	return file_ompb_om_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReplicaInfo) GetNode() string {
@@ -9579,7 +9877,7 @@ type GetContainer struct {
 
 func (x *GetContainer) Reset() {
 	*x = GetContainer{}
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +9889,7 @@ func (x *GetContainer) String() string {
 func (*GetContainer) ProtoMessage() {}
 
 func (x *GetContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +9902,7 @@ func (x *GetContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContainer.ProtoReflect.Descriptor instead.
 func (*GetContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{79}
+	return file_ompb_om_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *GetContainer) GetContainer() uint64 {
@@ -9623,7 +9921,7 @@ type CloseContainerNow struct {
 
 func (x *CloseContainerNow) Reset() {
 	*x = CloseContainerNow{}
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9635,7 +9933,7 @@ func (x *CloseContainerNow) String() string {
 func (*CloseContainerNow) ProtoMessage() {}
 
 func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9648,7 +9946,7 @@ func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainerNow.ProtoReflect.Descriptor instead.
 func (*CloseContainerNow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{80}
+	return file_ompb_om_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CloseContainerNow) GetContainer() uint64 {
@@ -9671,7 +9969,7 @@ type ListContainerBlocks struct {
 
 func (x *ListContainerBlocks) Reset() {
 	*x = ListContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9683,7 +9981,7 @@ func (x *ListContainerBlocks) String() string {
 func (*ListContainerBlocks) ProtoMessage() {}
 
 func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9696,7 +9994,7 @@ func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ListContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{81}
+	return file_ompb_om_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListContainerBlocks) GetContainer() uint64 {
@@ -9732,7 +10030,7 @@ type ContainerBlocks struct {
 
 func (x *ContainerBlocks) Reset() {
 	*x = ContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9744,7 +10042,7 @@ func (x *ContainerBlocks) String() string {
 func (*ContainerBlocks) ProtoMessage() {}
 
 func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9757,7 +10055,7 @@ func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{82}
+	return file_ompb_om_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ContainerBlocks) GetContainer() *ContainerInfo {
@@ -9801,7 +10099,7 @@ type ContainerBlock struct {
 
 func (x *ContainerBlock) Reset() {
 	*x = ContainerBlock{}
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9813,7 +10111,7 @@ func (x *ContainerBlock) String() string {
 func (*ContainerBlock) ProtoMessage() {}
 
 func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9826,7 +10124,7 @@ func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlock.ProtoReflect.Descriptor instead.
 func (*ContainerBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{83}
+	return file_ompb_om_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ContainerBlock) GetLocal() uint64 {
@@ -9874,7 +10172,7 @@ type GetReplication struct {
 
 func (x *GetReplication) Reset() {
 	*x = GetReplication{}
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9886,7 +10184,7 @@ func (x *GetReplication) String() string {
 func (*GetReplication) ProtoMessage() {}
 
 func (x *GetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9899,7 +10197,7 @@ func (x *GetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReplication.ProtoReflect.Descriptor instead.
 func (*GetReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{84}
+	return file_ompb_om_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *GetReplication) GetPlan() *Plan {
@@ -9920,7 +10218,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9932,7 +10230,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9945,7 +10243,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{85}
+	return file_ompb_om_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Plan) GetNodeStates() map[string]string {
@@ -9980,7 +10278,7 @@ type PlannedStep struct {
 
 func (x *PlannedStep) Reset() {
 	*x = PlannedStep{}
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9992,7 +10290,7 @@ func (x *PlannedStep) String() string {
 func (*PlannedStep) ProtoMessage() {}
 
 func (x *PlannedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10005,7 +10303,7 @@ func (x *PlannedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedStep.ProtoReflect.Descriptor instead.
 func (*PlannedStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{86}
+	return file_ompb_om_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PlannedStep) GetWhat() string {
@@ -10095,7 +10393,7 @@ type ReplicationReport struct {
 
 func (x *ReplicationReport) Reset() {
 	*x = ReplicationReport{}
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10107,7 +10405,7 @@ func (x *ReplicationReport) String() string {
 func (*ReplicationReport) ProtoMessage() {}
 
 func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10120,7 +10418,7 @@ func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationReport.ProtoReflect.Descriptor instead.
 func (*ReplicationReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{87}
+	return file_ompb_om_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReplicationReport) GetRunning() bool {
@@ -10247,7 +10545,7 @@ type EncodingReport struct {
 
 func (x *EncodingReport) Reset() {
 	*x = EncodingReport{}
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10259,7 +10557,7 @@ func (x *EncodingReport) String() string {
 func (*EncodingReport) ProtoMessage() {}
 
 func (x *EncodingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10272,7 +10570,7 @@ func (x *EncodingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingReport.ProtoReflect.Descriptor instead.
 func (*EncodingReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{88}
+	return file_ompb_om_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *EncodingReport) GetDefaultScheme() string {
@@ -10371,7 +10669,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10383,7 +10681,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10396,7 +10694,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{89}
+	return file_ompb_om_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -10434,7 +10732,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10446,7 +10744,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10459,7 +10757,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{90}
+	return file_ompb_om_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -10493,7 +10791,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10505,7 +10803,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10518,7 +10816,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{91}
+	return file_ompb_om_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -10552,7 +10850,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10564,7 +10862,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10577,7 +10875,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{92}
+	return file_ompb_om_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -10645,7 +10943,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10657,7 +10955,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10670,7 +10968,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{93}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -10695,7 +10993,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10707,7 +11005,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10720,7 +11018,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{94}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -10782,7 +11080,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10794,7 +11092,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10807,7 +11105,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -10834,7 +11132,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10846,7 +11144,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10859,7 +11157,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -10886,7 +11184,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10898,7 +11196,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10911,7 +11209,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -10952,7 +11250,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10964,7 +11262,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10977,7 +11275,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -11085,7 +11383,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11097,7 +11395,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11110,7 +11408,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -11163,7 +11461,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11175,7 +11473,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11188,7 +11486,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 type NodeList struct {
@@ -11200,7 +11498,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11510,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11523,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -11244,7 +11542,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11256,7 +11554,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11269,7 +11567,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 type ClusterStatus struct {
@@ -11299,7 +11597,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11311,7 +11609,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11324,7 +11622,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ClusterStatus) GetProblems() []*Problem {
@@ -11470,7 +11768,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11482,7 +11780,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11495,7 +11793,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -11566,7 +11864,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11578,7 +11876,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11591,7 +11889,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -11625,7 +11923,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11637,7 +11935,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11650,7 +11948,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -11680,7 +11978,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11692,7 +11990,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11705,7 +12003,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -11756,7 +12054,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11768,7 +12066,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11781,7 +12079,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -11808,7 +12106,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11820,7 +12118,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11833,7 +12131,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 type GroupInfo struct {
@@ -11866,7 +12164,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11878,7 +12176,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11891,7 +12189,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -12050,7 +12348,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12062,7 +12360,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12075,7 +12373,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -12126,7 +12424,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12138,7 +12436,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12151,7 +12449,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -12190,7 +12488,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12202,7 +12500,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12215,7 +12513,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 type RoleList struct {
@@ -12231,7 +12529,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12243,7 +12541,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12256,7 +12554,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -12308,7 +12606,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12320,7 +12618,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12333,7 +12631,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Role) GetId() string {
@@ -12402,7 +12700,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12414,7 +12712,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12427,7 +12725,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetBackup) GetId() string {
@@ -12505,7 +12803,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12517,7 +12815,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12530,7 +12828,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *BackupPart) GetId() string {
@@ -12575,7 +12873,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12587,7 +12885,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12600,7 +12898,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -12620,7 +12918,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12632,7 +12930,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12645,7 +12943,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -12665,7 +12963,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12677,7 +12975,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12690,7 +12988,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -12717,7 +13015,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12729,7 +13027,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12742,7 +13040,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -12769,7 +13067,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12781,7 +13079,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12794,7 +13092,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -12822,7 +13120,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12834,7 +13132,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12847,7 +13145,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -12870,7 +13168,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12882,7 +13180,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12895,7 +13193,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -12943,7 +13241,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12955,7 +13253,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12968,7 +13266,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -12994,7 +13292,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13006,7 +13304,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13019,7 +13317,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -13042,7 +13340,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13054,7 +13352,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13067,7 +13365,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -13107,7 +13405,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13119,7 +13417,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13132,7 +13430,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -13182,7 +13480,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13194,7 +13492,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13207,7 +13505,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -13241,7 +13539,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13253,7 +13551,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13266,7 +13564,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -13286,7 +13584,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13298,7 +13596,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13311,7 +13609,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -13331,7 +13629,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13343,7 +13641,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13356,7 +13654,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -13376,7 +13674,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13388,7 +13686,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13401,7 +13699,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -13423,7 +13721,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13435,7 +13733,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13448,7 +13746,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -13493,7 +13791,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13505,7 +13803,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13518,7 +13816,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -13565,7 +13863,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13577,7 +13875,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13590,7 +13888,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -13609,7 +13907,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13621,7 +13919,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13634,7 +13932,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -13654,7 +13952,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13666,7 +13964,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13679,7 +13977,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -13706,7 +14004,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13718,7 +14016,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13731,7 +14029,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -13760,7 +14058,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13772,7 +14070,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13785,7 +14083,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *UserInfo) GetName() string {
@@ -13874,7 +14172,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13886,7 +14184,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13899,7 +14197,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SetUser) GetName() string {
@@ -13960,7 +14258,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13972,7 +14270,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13985,7 +14283,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14007,7 +14305,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14019,7 +14317,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14032,7 +14330,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *FindUser) GetName() string {
@@ -14067,7 +14365,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14079,7 +14377,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14092,7 +14390,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14126,7 +14424,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14138,7 +14436,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14151,7 +14449,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -14180,7 +14478,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14192,7 +14490,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14205,7 +14503,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *GetSecret) GetName() string {
@@ -14251,7 +14549,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14263,7 +14561,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14276,7 +14574,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -14320,7 +14618,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14332,7 +14630,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14345,7 +14643,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *AccessKey) GetId() string {
@@ -14395,7 +14693,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14407,7 +14705,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14420,7 +14718,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -14449,7 +14747,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14461,7 +14759,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14474,7 +14772,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -14507,7 +14805,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14519,7 +14817,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14532,7 +14830,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -14589,7 +14887,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14601,7 +14899,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14614,7 +14912,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -14648,7 +14946,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14660,7 +14958,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14673,7 +14971,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -14719,7 +15017,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14731,7 +15029,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14744,7 +15042,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -14895,7 +15193,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14907,7 +15205,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14920,7 +15218,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -14977,7 +15275,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14989,7 +15287,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15002,7 +15300,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15028,7 +15326,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15040,7 +15338,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15053,7 +15351,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15081,7 +15379,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15093,7 +15391,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15106,7 +15404,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -15192,7 +15490,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15204,7 +15502,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15217,7 +15515,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -15326,7 +15624,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15338,7 +15636,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15351,7 +15649,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -15401,7 +15699,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15413,7 +15711,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15426,7 +15724,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -15469,7 +15767,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15481,7 +15779,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15494,7 +15792,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Accident) GetUser() string {
@@ -15593,7 +15891,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15605,7 +15903,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15618,7 +15916,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -15718,7 +16016,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15730,7 +16028,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15743,7 +16041,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -15792,7 +16090,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15804,7 +16102,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15817,7 +16115,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -15849,7 +16147,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15861,7 +16159,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15874,7 +16172,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -15943,7 +16241,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15955,7 +16253,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15968,7 +16266,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16043,7 +16341,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16055,7 +16353,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16068,7 +16366,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -16114,7 +16412,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16126,7 +16424,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16139,7 +16437,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -16181,7 +16479,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16193,7 +16491,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16206,7 +16504,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -16267,7 +16565,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16279,7 +16577,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16292,7 +16590,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -16360,7 +16658,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16372,7 +16670,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16385,7 +16683,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -16437,7 +16735,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16449,7 +16747,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16462,7 +16760,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -16496,7 +16794,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16508,7 +16806,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16521,7 +16819,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -16573,7 +16871,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +16883,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +16896,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -16642,7 +16940,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16654,7 +16952,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16667,7 +16965,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -16711,7 +17009,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16723,7 +17021,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16736,7 +17034,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -16781,7 +17079,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16793,7 +17091,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16806,7 +17104,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -16846,7 +17144,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16858,7 +17156,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16871,7 +17169,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -16899,7 +17197,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16911,7 +17209,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16924,7 +17222,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17010,7 +17308,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17022,7 +17320,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17035,7 +17333,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -17069,7 +17367,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17081,7 +17379,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17094,7 +17392,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -17156,7 +17454,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17168,7 +17466,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17181,7 +17479,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -17209,7 +17507,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17221,7 +17519,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17234,7 +17532,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -17270,7 +17568,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17282,7 +17580,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17295,7 +17593,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -17351,7 +17649,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17363,7 +17661,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17376,7 +17674,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -17406,7 +17704,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17418,7 +17716,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17431,7 +17729,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -17481,7 +17779,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17493,7 +17791,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17506,7 +17804,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -17542,7 +17840,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17554,7 +17852,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17567,7 +17865,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -17636,7 +17934,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17648,7 +17946,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17661,7 +17959,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -17682,7 +17980,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17694,7 +17992,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17707,7 +18005,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -17739,7 +18037,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17751,7 +18049,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17764,7 +18062,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -17838,7 +18136,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17850,7 +18148,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17863,7 +18161,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -18060,7 +18358,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18072,7 +18370,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18085,7 +18383,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *Removal) GetKey() string {
@@ -18166,7 +18464,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18178,7 +18476,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18191,7 +18489,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -18236,6 +18534,58 @@ func (x *BeforeAppend) GetSingle() bool {
 	return false
 }
 
+type ChangeTargets_Rules struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Document      []byte                 `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"` // as the client has sent it; empty removes it
+	Rules         []*ReplicationRule     `protobuf:"bytes,2,rep,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeTargets_Rules) Reset() {
+	*x = ChangeTargets_Rules{}
+	mi := &file_ompb_om_proto_msgTypes[199]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeTargets_Rules) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeTargets_Rules) ProtoMessage() {}
+
+func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[199]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeTargets_Rules.ProtoReflect.Descriptor instead.
+func (*ChangeTargets_Rules) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{27, 0}
+}
+
+func (x *ChangeTargets_Rules) GetDocument() []byte {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *ChangeTargets_Rules) GetRules() []*ReplicationRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
 var file_ompb_om_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -18271,7 +18621,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x0fompb/jobs.proto\"\xb28\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xf5:\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18288,7 +18638,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eclient_address\x18f \x01(\tB\x04\x88\xb5\x18\x01R\rclientAddress\x12#\n" +
 	"\n" +
 	"user_agent\x18g \x01(\tB\x04\x88\xb5\x18\x01R\tuserAgent\x12\x1b\n" +
-	"\x05actor\x18\xf0\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x05actor\x12G\n" +
+	"\x05actor\x18\xf0\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x05actor\x12\x1f\n" +
+	"\areplica\x18\xcd\x01 \x01(\bB\x04\x88\xb5\x18\x05R\areplica\x12G\n" +
 	"\rcreate_volume\x18\n" +
 	" \x01(\v2\x16.ozone.om.CreateVolumeB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\fcreateVolume\x12E\n" +
 	"\rdelete_volume\x18\v \x01(\v2\x16.ozone.om.DeleteVolumeB\x06\x82\xb5\x18\x02\b\x02H\x00R\fdeleteVolume\x12<\n" +
@@ -18302,7 +18653,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\flist_buckets\x18\x17 \x01(\v2\x15.ozone.om.ListBucketsB\x06\x82\xb5\x18\x02\b\x01H\x00R\vlistBuckets\x12<\n" +
 	"\n" +
 	"set_bucket\x18\x18 \x01(\v2\x13.ozone.om.SetBucketB\x06\x82\xb5\x18\x02\b\x02H\x00R\tsetBucket\x12U\n" +
-	"\x13get_bucket_document\x18\x19 \x01(\v2\x1b.ozone.om.GetBucketDocumentB\x06\x82\xb5\x18\x02\b\x01H\x00R\x11getBucketDocument\x12>\n" +
+	"\x13get_bucket_document\x18\x19 \x01(\v2\x1b.ozone.om.GetBucketDocumentB\x06\x82\xb5\x18\x02\b\x01H\x00R\x11getBucketDocument\x12M\n" +
+	"\x0echange_targets\x18\xc9\x01 \x01(\v2\x17.ozone.om.ChangeTargetsB\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\rchangeTargets\x12C\n" +
+	"\flist_targets\x18\xca\x01 \x01(\v2\x15.ozone.om.ListTargetsB\x06\x82\xb5\x18\x02\b\x01H\x00R\vlistTargets\x12@\n" +
+	"\vlist_unsent\x18\xcb\x01 \x01(\v2\x14.ozone.om.ListUnsentB\x06\x82\xb5\x18\x02\b\x01H\x00R\n" +
+	"listUnsent\x12J\n" +
+	"\rfinish_unsent\x18\xcc\x01 \x01(\v2\x16.ozone.om.FinishUnsentB\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\ffinishUnsent\x12>\n" +
 	"\n" +
 	"commit_key\x18\x1e \x01(\v2\x13.ozone.om.CommitKeyB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\tcommitKey\x123\n" +
 	"\aget_key\x18\x1f \x01(\v2\x10.ozone.om.GetKeyB\x06\x82\xb5\x18\x02\b\x01H\x00R\x06getKey\x129\n" +
@@ -18438,7 +18796,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xe3\x0f\n" +
+	"\x05LOCAL\x10\x05\"\xcf\x10\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -18474,7 +18832,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03iam\x18\xaa\x01 \x01(\v2\x12.ozone.om.IAMStateH\x00R\x03iam\x12(\n" +
 	"\x05usage\x18\xb4\x01 \x01(\v2\x0f.ozone.om.UsageH\x00R\x05usage\x122\n" +
 	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x122\n" +
-	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x121\n" +
+	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x129\n" +
+	"\atargets\x18\xc9\x01 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargets\x12/\n" +
+	"\x06unsent\x18\xca\x01 \x01(\v2\x14.ozone.om.UnsentListH\x00R\x06unsent\x121\n" +
 	"\badoption\x18\xe8\x02 \x01(\v2\x12.ozone.om.AdoptionH\x00R\badoption\x122\n" +
 	"\tundo_plan\x18\xdc\x01 \x01(\v2\x12.ozone.om.UndoPlanH\x00R\bundoPlan\x127\n" +
 	"\taccidents\x18\xd6\x03 \x01(\v2\x16.ozone.om.AccidentListH\x00R\taccidents\x127\n" +
@@ -18654,7 +19014,21 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06change\"M\n" +
 	"\x11ReplicationConfig\x12 \n" +
 	"\vreplication\x18\x01 \x01(\tR\vreplication\x12\x16\n" +
-	"\x06scheme\x18\x02 \x01(\tR\x06scheme\"\xe3\x01\n" +
+	"\x06scheme\x18\x02 \x01(\tR\x06scheme\"\xf5\x02\n" +
+	"\rChangeTargets\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
+	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\x04R\x06target\x123\n" +
+	"\aaddress\x18\x04 \x01(\v2\x17.ozone.om.TargetAddressH\x00R\aaddress\x12\x18\n" +
+	"\x06remove\x18\x05 \x01(\bH\x00R\x06remove\x12\x18\n" +
+	"\x06resync\x18\x06 \x01(\bH\x00R\x06resync\x125\n" +
+	"\x05rules\x18\a \x01(\v2\x1d.ozone.om.ChangeTargets.RulesH\x00R\x05rules\x1aT\n" +
+	"\x05Rules\x12\x1a\n" +
+	"\bdocument\x18\x01 \x01(\fR\bdocument\x12/\n" +
+	"\x05rules\x18\x02 \x03(\v2\x19.ozone.om.ReplicationRuleR\x05rulesB\b\n" +
+	"\x06change\"4\n" +
+	"\vListTargets\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\"\xe3\x01\n" +
 	"\x0eBucketDocument\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\fR\acontent\x12\x14\n" +
@@ -18848,13 +19222,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\x04 \x01(\tR\tversionId\x12\x14\n" +
 	"\x05brief\x18\x05 \x01(\bR\x05brief\x12\x1d\n" +
-	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\xd3\x02\n" +
+	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\x83\x03\n" +
 	"\tKeyResult\x12#\n" +
 	"\x03key\x18\x01 \x01(\v2\x11.ozone.om.KeyInfoR\x03key\x12,\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x14.ozone.om.BucketInfoR\x06bucket\x12@\n" +
 	"\tlocations\x18\x03 \x03(\v2\".ozone.om.KeyResult.LocationsEntryR\tlocations\x12*\n" +
 	"\x11source_version_id\x18\x04 \x01(\tR\x0fsourceVersionId\x12\x17\n" +
-	"\akept_ns\x18\x05 \x01(\x03R\x06keptNs\x12\x1a\n" +
+	"\akept_ns\x18\x05 \x01(\x03R\x06keptNs\x12.\n" +
+	"\x12replication_status\x18\xc8\x01 \x01(\tR\x11replicationStatus\x12\x1a\n" +
 	"\bat_index\x18\xdc\x01 \x01(\x04R\aatIndex\x1aP\n" +
 	"\x0eLocationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12(\n" +
@@ -20000,7 +20375,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 210)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 213)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(AllocateBlocks_Body)(0),          // 1: ozone.om.AllocateBlocks.Body
@@ -20035,199 +20410,208 @@ var file_ompb_om_proto_goTypes = []any{
 	(*Grant)(nil),                     // 30: ozone.om.Grant
 	(*SetBucket)(nil),                 // 31: ozone.om.SetBucket
 	(*ReplicationConfig)(nil),         // 32: ozone.om.ReplicationConfig
-	(*BucketDocument)(nil),            // 33: ozone.om.BucketDocument
-	(*GetBucketDocument)(nil),         // 34: ozone.om.GetBucketDocument
-	(*Lifecycle)(nil),                 // 35: ozone.om.Lifecycle
-	(*LifecycleRule)(nil),             // 36: ozone.om.LifecycleRule
-	(*Transition)(nil),                // 37: ozone.om.Transition
-	(*Notification)(nil),              // 38: ozone.om.Notification
-	(*NotificationTarget)(nil),        // 39: ozone.om.NotificationTarget
-	(*BucketList)(nil),                // 40: ozone.om.BucketList
-	(*KeyMeta)(nil),                   // 41: ozone.om.KeyMeta
-	(*Checksum)(nil),                  // 42: ozone.om.Checksum
-	(*Part)(nil),                      // 43: ozone.om.Part
-	(*KeyInfo)(nil),                   // 44: ozone.om.KeyInfo
-	(*Appends)(nil),                   // 45: ozone.om.Appends
-	(*Retention)(nil),                 // 46: ozone.om.Retention
-	(*Encryption)(nil),                // 47: ozone.om.Encryption
-	(*Condition)(nil),                 // 48: ozone.om.Condition
-	(*CommitKey)(nil),                 // 49: ozone.om.CommitKey
-	(*GetKey)(nil),                    // 50: ozone.om.GetKey
-	(*KeyResult)(nil),                 // 51: ozone.om.KeyResult
-	(*Replicas)(nil),                  // 52: ozone.om.Replicas
-	(*ListKeys)(nil),                  // 53: ozone.om.ListKeys
-	(*KeyList)(nil),                   // 54: ozone.om.KeyList
-	(*ListVersions)(nil),              // 55: ozone.om.ListVersions
-	(*VersionList)(nil),               // 56: ozone.om.VersionList
-	(*DeleteKeys)(nil),                // 57: ozone.om.DeleteKeys
-	(*KeyToDelete)(nil),               // 58: ozone.om.KeyToDelete
-	(*DeleteResults)(nil),             // 59: ozone.om.DeleteResults
-	(*DeleteResult)(nil),              // 60: ozone.om.DeleteResult
-	(*CopyKey)(nil),                   // 61: ozone.om.CopyKey
-	(*RenameKey)(nil),                 // 62: ozone.om.RenameKey
-	(*SetKeyTags)(nil),                // 63: ozone.om.SetKeyTags
-	(*SetKeyACL)(nil),                 // 64: ozone.om.SetKeyACL
-	(*SetKeyLock)(nil),                // 65: ozone.om.SetKeyLock
-	(*CreateUpload)(nil),              // 66: ozone.om.CreateUpload
-	(*UploadInfo)(nil),                // 67: ozone.om.UploadInfo
-	(*GetUpload)(nil),                 // 68: ozone.om.GetUpload
-	(*CommitPart)(nil),                // 69: ozone.om.CommitPart
-	(*PartInfo)(nil),                  // 70: ozone.om.PartInfo
-	(*ListParts)(nil),                 // 71: ozone.om.ListParts
-	(*PartList)(nil),                  // 72: ozone.om.PartList
-	(*CompleteUpload)(nil),            // 73: ozone.om.CompleteUpload
-	(*AbortUpload)(nil),               // 74: ozone.om.AbortUpload
-	(*ListUploads)(nil),               // 75: ozone.om.ListUploads
-	(*UploadList)(nil),                // 76: ozone.om.UploadList
-	(*AllocateBlocks)(nil),            // 77: ozone.om.AllocateBlocks
-	(*BlockLeases)(nil),               // 78: ozone.om.BlockLeases
-	(*BlockLease)(nil),                // 79: ozone.om.BlockLease
-	(*ReportBadReplica)(nil),          // 80: ozone.om.ReportBadReplica
-	(*KeepBlocks)(nil),                // 81: ozone.om.KeepBlocks
-	(*ReleaseBlocks)(nil),             // 82: ozone.om.ReleaseBlocks
-	(*ContainerInfo)(nil),             // 83: ozone.om.ContainerInfo
-	(*ReplicaInfo)(nil),               // 84: ozone.om.ReplicaInfo
-	(*GetContainer)(nil),              // 85: ozone.om.GetContainer
-	(*CloseContainerNow)(nil),         // 86: ozone.om.CloseContainerNow
-	(*ListContainerBlocks)(nil),       // 87: ozone.om.ListContainerBlocks
-	(*ContainerBlocks)(nil),           // 88: ozone.om.ContainerBlocks
-	(*ContainerBlock)(nil),            // 89: ozone.om.ContainerBlock
-	(*GetReplication)(nil),            // 90: ozone.om.GetReplication
-	(*Plan)(nil),                      // 91: ozone.om.Plan
-	(*PlannedStep)(nil),               // 92: ozone.om.PlannedStep
-	(*ReplicationReport)(nil),         // 93: ozone.om.ReplicationReport
-	(*EncodingReport)(nil),            // 94: ozone.om.EncodingReport
-	(*Stored)(nil),                    // 95: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 96: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 97: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 98: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 99: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 100: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 101: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 102: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 103: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 104: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 105: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 106: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 107: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 108: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 109: ozone.om.ClusterStatus
-	(*StoreDisk)(nil),                 // 110: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 111: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 112: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 113: ozone.om.Problem
-	(*ReportProblems)(nil),            // 114: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 115: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 116: ozone.om.GroupInfo
-	(*JoinGroup)(nil),                 // 117: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 118: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 119: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 120: ozone.om.RoleList
-	(*Role)(nil),                      // 121: ozone.om.Role
-	(*GetBackup)(nil),                 // 122: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 123: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 124: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 125: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 126: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 127: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 128: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 129: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 130: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 131: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 132: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 133: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 134: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 135: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 136: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
-	(*SetTokenKeys)(nil),              // 139: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 140: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 141: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 142: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 143: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 144: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 145: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 146: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 147: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 148: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 149: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 150: ozone.om.ListUsers
-	(*UserList)(nil),                  // 151: ozone.om.UserList
-	(*GetSecret)(nil),                 // 152: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 153: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 154: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 155: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 156: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 157: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 158: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 159: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 160: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 161: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 162: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 163: ozone.om.ForgetEvents
-	(*At)(nil),                        // 164: ozone.om.At
-	(*HistoryInfo)(nil),               // 165: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 166: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 167: ozone.om.AccidentList
-	(*Accident)(nil),                  // 168: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 169: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 170: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 171: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 172: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 173: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 174: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 175: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 176: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 177: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 178: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 179: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 180: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 181: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 182: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 183: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 184: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 185: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 186: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 187: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 188: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 189: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 190: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 191: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 192: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 193: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 194: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 195: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 196: ozone.om.ExpireMoments
-	(*CopyFork)(nil),                  // 197: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 198: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 199: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 200: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 201: ozone.om.BeforeAppend
-	nil,                               // 202: ozone.om.BucketInfo.DocumentsEntry
-	nil,                               // 203: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 204: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 205: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 206: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 207: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 208: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 209: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 210: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 211: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 212: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 213: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 214: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 215: ozone.om.EncodingReport.BySchemeEntry
-	(*LeaseJob)(nil),                  // 216: ozone.om.LeaseJob
-	(*commonpb.Error)(nil),            // 217: ozone.common.Error
-	(*JobLease)(nil),                  // 218: ozone.om.JobLease
-	(*commonpb.Block)(nil),            // 219: ozone.common.Block
-	(*commonpb.Node)(nil),             // 220: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 221: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 222: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 223: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 224: ozone.om.JobStatus
-	(*descriptorpb.FieldOptions)(nil), // 225: google.protobuf.FieldOptions
+	(*ChangeTargets)(nil),             // 33: ozone.om.ChangeTargets
+	(*ListTargets)(nil),               // 34: ozone.om.ListTargets
+	(*BucketDocument)(nil),            // 35: ozone.om.BucketDocument
+	(*GetBucketDocument)(nil),         // 36: ozone.om.GetBucketDocument
+	(*Lifecycle)(nil),                 // 37: ozone.om.Lifecycle
+	(*LifecycleRule)(nil),             // 38: ozone.om.LifecycleRule
+	(*Transition)(nil),                // 39: ozone.om.Transition
+	(*Notification)(nil),              // 40: ozone.om.Notification
+	(*NotificationTarget)(nil),        // 41: ozone.om.NotificationTarget
+	(*BucketList)(nil),                // 42: ozone.om.BucketList
+	(*KeyMeta)(nil),                   // 43: ozone.om.KeyMeta
+	(*Checksum)(nil),                  // 44: ozone.om.Checksum
+	(*Part)(nil),                      // 45: ozone.om.Part
+	(*KeyInfo)(nil),                   // 46: ozone.om.KeyInfo
+	(*Appends)(nil),                   // 47: ozone.om.Appends
+	(*Retention)(nil),                 // 48: ozone.om.Retention
+	(*Encryption)(nil),                // 49: ozone.om.Encryption
+	(*Condition)(nil),                 // 50: ozone.om.Condition
+	(*CommitKey)(nil),                 // 51: ozone.om.CommitKey
+	(*GetKey)(nil),                    // 52: ozone.om.GetKey
+	(*KeyResult)(nil),                 // 53: ozone.om.KeyResult
+	(*Replicas)(nil),                  // 54: ozone.om.Replicas
+	(*ListKeys)(nil),                  // 55: ozone.om.ListKeys
+	(*KeyList)(nil),                   // 56: ozone.om.KeyList
+	(*ListVersions)(nil),              // 57: ozone.om.ListVersions
+	(*VersionList)(nil),               // 58: ozone.om.VersionList
+	(*DeleteKeys)(nil),                // 59: ozone.om.DeleteKeys
+	(*KeyToDelete)(nil),               // 60: ozone.om.KeyToDelete
+	(*DeleteResults)(nil),             // 61: ozone.om.DeleteResults
+	(*DeleteResult)(nil),              // 62: ozone.om.DeleteResult
+	(*CopyKey)(nil),                   // 63: ozone.om.CopyKey
+	(*RenameKey)(nil),                 // 64: ozone.om.RenameKey
+	(*SetKeyTags)(nil),                // 65: ozone.om.SetKeyTags
+	(*SetKeyACL)(nil),                 // 66: ozone.om.SetKeyACL
+	(*SetKeyLock)(nil),                // 67: ozone.om.SetKeyLock
+	(*CreateUpload)(nil),              // 68: ozone.om.CreateUpload
+	(*UploadInfo)(nil),                // 69: ozone.om.UploadInfo
+	(*GetUpload)(nil),                 // 70: ozone.om.GetUpload
+	(*CommitPart)(nil),                // 71: ozone.om.CommitPart
+	(*PartInfo)(nil),                  // 72: ozone.om.PartInfo
+	(*ListParts)(nil),                 // 73: ozone.om.ListParts
+	(*PartList)(nil),                  // 74: ozone.om.PartList
+	(*CompleteUpload)(nil),            // 75: ozone.om.CompleteUpload
+	(*AbortUpload)(nil),               // 76: ozone.om.AbortUpload
+	(*ListUploads)(nil),               // 77: ozone.om.ListUploads
+	(*UploadList)(nil),                // 78: ozone.om.UploadList
+	(*AllocateBlocks)(nil),            // 79: ozone.om.AllocateBlocks
+	(*BlockLeases)(nil),               // 80: ozone.om.BlockLeases
+	(*BlockLease)(nil),                // 81: ozone.om.BlockLease
+	(*ReportBadReplica)(nil),          // 82: ozone.om.ReportBadReplica
+	(*KeepBlocks)(nil),                // 83: ozone.om.KeepBlocks
+	(*ReleaseBlocks)(nil),             // 84: ozone.om.ReleaseBlocks
+	(*ContainerInfo)(nil),             // 85: ozone.om.ContainerInfo
+	(*ReplicaInfo)(nil),               // 86: ozone.om.ReplicaInfo
+	(*GetContainer)(nil),              // 87: ozone.om.GetContainer
+	(*CloseContainerNow)(nil),         // 88: ozone.om.CloseContainerNow
+	(*ListContainerBlocks)(nil),       // 89: ozone.om.ListContainerBlocks
+	(*ContainerBlocks)(nil),           // 90: ozone.om.ContainerBlocks
+	(*ContainerBlock)(nil),            // 91: ozone.om.ContainerBlock
+	(*GetReplication)(nil),            // 92: ozone.om.GetReplication
+	(*Plan)(nil),                      // 93: ozone.om.Plan
+	(*PlannedStep)(nil),               // 94: ozone.om.PlannedStep
+	(*ReplicationReport)(nil),         // 95: ozone.om.ReplicationReport
+	(*EncodingReport)(nil),            // 96: ozone.om.EncodingReport
+	(*Stored)(nil),                    // 97: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 98: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 99: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 100: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 101: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 102: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 103: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 104: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 105: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 106: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 107: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 108: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 109: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 110: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 111: ozone.om.ClusterStatus
+	(*StoreDisk)(nil),                 // 112: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 113: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 114: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 115: ozone.om.Problem
+	(*ReportProblems)(nil),            // 116: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 117: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 118: ozone.om.GroupInfo
+	(*JoinGroup)(nil),                 // 119: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 120: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 121: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 122: ozone.om.RoleList
+	(*Role)(nil),                      // 123: ozone.om.Role
+	(*GetBackup)(nil),                 // 124: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 125: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 126: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 127: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 128: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 129: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 130: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 131: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 132: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 133: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 134: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 135: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 136: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 137: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 138: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 139: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 140: ozone.om.ForgetContainers
+	(*SetTokenKeys)(nil),              // 141: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 142: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 143: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 144: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 145: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 146: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 147: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 148: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 149: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 150: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 151: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 152: ozone.om.ListUsers
+	(*UserList)(nil),                  // 153: ozone.om.UserList
+	(*GetSecret)(nil),                 // 154: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 155: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 156: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 157: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 158: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 159: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 160: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 161: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 162: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 163: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 164: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 165: ozone.om.ForgetEvents
+	(*At)(nil),                        // 166: ozone.om.At
+	(*HistoryInfo)(nil),               // 167: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 168: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 169: ozone.om.AccidentList
+	(*Accident)(nil),                  // 170: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 171: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 172: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 173: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 174: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 175: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 176: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 177: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 178: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 179: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 180: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 181: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 182: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 183: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 184: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 185: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 186: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 187: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 188: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 189: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 190: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 191: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 192: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 193: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 194: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 195: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 196: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 197: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 198: ozone.om.ExpireMoments
+	(*CopyFork)(nil),                  // 199: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 200: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 201: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 202: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 203: ozone.om.BeforeAppend
+	nil,                               // 204: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 205: ozone.om.ChangeTargets.Rules
+	nil,                               // 206: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 207: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 208: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 209: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 210: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 211: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 212: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 213: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 214: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 215: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 216: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 217: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 218: ozone.om.EncodingReport.BySchemeEntry
+	(*ListUnsent)(nil),                // 219: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 220: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 221: ozone.om.LeaseJob
+	(*commonpb.Error)(nil),            // 222: ozone.common.Error
+	(*JobLease)(nil),                  // 223: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 224: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 225: ozone.om.UnsentList
+	(*TargetAddress)(nil),             // 226: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 227: ozone.common.Block
+	(*commonpb.Node)(nil),             // 228: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 229: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 230: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 231: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 232: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 233: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 234: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	9,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20239,366 +20623,377 @@ var file_ompb_om_proto_depIdxs = []int32{
 	18,  // 6: ozone.om.Request.get_bucket:type_name -> ozone.om.GetBucket
 	19,  // 7: ozone.om.Request.list_buckets:type_name -> ozone.om.ListBuckets
 	31,  // 8: ozone.om.Request.set_bucket:type_name -> ozone.om.SetBucket
-	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
-	49,  // 10: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
-	50,  // 11: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
-	53,  // 12: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
-	57,  // 13: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
-	61,  // 14: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
-	62,  // 15: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
-	63,  // 16: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
-	55,  // 17: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
-	64,  // 18: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
-	65,  // 19: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
-	66,  // 20: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
-	69,  // 21: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
-	71,  // 22: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
-	73,  // 23: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
-	74,  // 24: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
-	75,  // 25: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
-	68,  // 26: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
-	77,  // 27: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
-	80,  // 28: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
-	81,  // 29: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
-	82,  // 30: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	106, // 31: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	102, // 32: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	119, // 33: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
-	87,  // 34: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
-	85,  // 35: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
-	90,  // 36: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	101, // 37: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
-	86,  // 38: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	96,  // 39: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	115, // 40: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	117, // 41: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	118, // 42: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	147, // 43: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	148, // 44: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	149, // 45: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	150, // 46: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	152, // 47: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	156, // 48: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	155, // 49: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	127, // 50: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	129, // 51: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	130, // 52: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	131, // 53: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	132, // 54: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	142, // 55: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	143, // 56: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	144, // 57: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	161, // 58: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	163, // 59: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	133, // 60: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	135, // 61: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	136, // 62: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	137, // 63: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	138, // 64: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	134, // 65: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	139, // 66: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
-	22,  // 67: ozone.om.Request.count_usage:type_name -> ozone.om.CountUsage
-	25,  // 68: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
-	24,  // 69: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	125, // 70: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	108, // 71: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	114, // 72: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	216, // 73: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	111, // 74: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	124, // 75: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	145, // 76: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	122, // 77: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	169, // 78: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	166, // 79: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	174, // 80: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	176, // 81: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	178, // 82: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	179, // 83: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	180, // 84: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	181, // 85: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	182, // 86: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	183, // 87: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	184, // 88: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	188, // 89: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	191, // 90: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	194, // 91: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	195, // 92: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	196, // 93: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	197, // 94: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 95: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	217, // 96: ozone.om.Response.error:type_name -> ozone.common.Error
-	13,  // 97: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	14,  // 98: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	20,  // 99: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	40,  // 100: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	51,  // 101: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	54,  // 102: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	59,  // 103: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	56,  // 104: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 105: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	67,  // 106: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	70,  // 107: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	72,  // 108: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	76,  // 109: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	78,  // 110: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	107, // 111: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	103, // 112: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 113: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	146, // 114: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	151, // 115: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 116: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	83,  // 117: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	88,  // 118: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	93,  // 119: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	116, // 120: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 121: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	162, // 122: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	97,  // 123: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	157, // 124: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	21,  // 125: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	109, // 126: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	218, // 127: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	126, // 128: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	170, // 129: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	167, // 130: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	175, // 131: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	177, // 132: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	186, // 133: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	185, // 134: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	189, // 135: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	21,  // 136: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	13,  // 137: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	29,  // 138: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 139: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	15,  // 140: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	15,  // 141: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 142: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 143: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 144: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	28,  // 145: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	202, // 146: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	21,  // 147: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	165, // 148: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	193, // 149: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	15,  // 150: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	23,  // 151: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	23,  // 152: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	30,  // 153: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	15,  // 154: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 155: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 156: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 157: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	28,  // 158: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 159: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	32,  // 160: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	187, // 161: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	203, // 162: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	15,  // 163: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 164: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	204, // 165: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	37,  // 166: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
-	37,  // 167: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
-	39,  // 168: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	20,  // 169: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	205, // 170: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	206, // 171: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	207, // 172: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	42,  // 173: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	201, // 174: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	41,  // 175: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	42,  // 176: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	219, // 177: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	43,  // 178: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	29,  // 179: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	46,  // 180: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	47,  // 181: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	45,  // 182: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	15,  // 183: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	41,  // 184: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	42,  // 185: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	219, // 186: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	48,  // 187: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	29,  // 188: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	46,  // 189: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	47,  // 190: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	15,  // 191: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	164, // 192: ozone.om.GetKey.at:type_name -> ozone.om.At
-	44,  // 193: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	20,  // 194: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	208, // 195: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	220, // 196: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	221, // 197: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	15,  // 198: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 199: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	44,  // 200: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	15,  // 201: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	44,  // 202: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	15,  // 203: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	58,  // 204: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	48,  // 205: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	60,  // 206: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	217, // 207: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	15,  // 208: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	48,  // 209: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 210: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	48,  // 211: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	41,  // 212: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	29,  // 213: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	46,  // 214: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	47,  // 215: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	42,  // 216: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	164, // 217: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	15,  // 218: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	48,  // 219: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	48,  // 220: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 221: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	209, // 222: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	15,  // 223: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	29,  // 224: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	15,  // 225: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	46,  // 226: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	15,  // 227: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	41,  // 228: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	29,  // 229: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	46,  // 230: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	47,  // 231: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	41,  // 232: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	20,  // 233: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	44,  // 234: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	29,  // 235: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	46,  // 236: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	47,  // 237: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	15,  // 238: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 239: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	42,  // 240: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	219, // 241: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	42,  // 242: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	219, // 243: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	15,  // 244: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	70,  // 245: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	67,  // 246: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	15,  // 247: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	43,  // 248: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	48,  // 249: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	42,  // 250: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	42,  // 251: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	15,  // 252: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 253: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	67,  // 254: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	1,   // 255: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
-	79,  // 256: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	222, // 257: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	220, // 258: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	221, // 259: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	222, // 260: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	222, // 261: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	219, // 262: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	223, // 263: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	84,  // 264: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	221, // 265: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	223, // 266: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 267: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	89,  // 268: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	220, // 269: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	91,  // 270: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	210, // 271: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	100, // 272: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	211, // 273: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	212, // 274: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	213, // 275: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	100, // 276: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	92,  // 277: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	94,  // 278: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	95,  // 279: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	95,  // 280: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	95,  // 281: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	95,  // 282: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	214, // 283: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	215, // 284: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	98,  // 285: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	222, // 286: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	2,   // 287: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	100, // 288: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	83,  // 289: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	220, // 290: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	105, // 291: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	104, // 292: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	113, // 293: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	112, // 294: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	94,  // 295: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	224, // 296: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	110, // 297: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	3,   // 298: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	113, // 299: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 300: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	4,   // 301: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 302: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	221, // 303: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	223, // 304: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	220, // 305: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	221, // 306: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
-	221, // 307: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 308: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	222, // 309: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 310: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 311: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	5,   // 312: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 313: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 314: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 315: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 316: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	41,  // 317: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	15,  // 318: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 319: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 320: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 321: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 322: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 323: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	15,  // 324: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 325: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 326: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 327: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 328: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 329: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	173, // 330: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	44,  // 331: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	217, // 332: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	15,  // 333: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 334: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	217, // 335: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	15,  // 336: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	15,  // 337: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 338: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	15,  // 339: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 340: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 341: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 342: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 343: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	15,  // 344: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 345: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 346: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 347: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	44,  // 348: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	44,  // 349: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	15,  // 350: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 351: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	16,  // 352: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 353: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 354: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	15,  // 355: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 356: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	20,  // 357: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	52,  // 358: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	99,  // 359: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	95,  // 360: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	225, // 361: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	225, // 362: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	7,   // 363: ozone.om.operation:type_name -> ozone.om.Operation
-	364, // [364:364] is the sub-list for method output_type
-	364, // [364:364] is the sub-list for method input_type
-	363, // [363:364] is the sub-list for extension type_name
-	361, // [361:363] is the sub-list for extension extendee
-	0,   // [0:361] is the sub-list for field type_name
+	36,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
+	33,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
+	34,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
+	219, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	220, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	51,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
+	52,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
+	55,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
+	59,  // 17: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
+	63,  // 18: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
+	64,  // 19: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
+	65,  // 20: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
+	57,  // 21: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
+	66,  // 22: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
+	67,  // 23: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
+	68,  // 24: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
+	71,  // 25: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
+	73,  // 26: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
+	75,  // 27: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
+	76,  // 28: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
+	77,  // 29: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
+	70,  // 30: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
+	79,  // 31: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
+	82,  // 32: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
+	83,  // 33: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
+	84,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
+	108, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	104, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	121, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	89,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
+	87,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
+	92,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
+	103, // 41: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	88,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
+	98,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	117, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	119, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	120, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	149, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	150, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	151, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	152, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	154, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	158, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	157, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	129, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	131, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	132, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	133, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	134, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	144, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	145, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	146, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	163, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	165, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	135, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	137, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	138, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	139, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	140, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	136, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	141, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	22,  // 71: ozone.om.Request.count_usage:type_name -> ozone.om.CountUsage
+	25,  // 72: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
+	24,  // 73: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
+	127, // 74: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	110, // 75: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	116, // 76: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	221, // 77: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	113, // 78: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	126, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	147, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	124, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	171, // 82: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	168, // 83: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	176, // 84: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	178, // 85: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	180, // 86: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	181, // 87: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	182, // 88: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	183, // 89: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	184, // 90: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	185, // 91: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	186, // 92: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	190, // 93: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	193, // 94: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	196, // 95: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	197, // 96: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	198, // 97: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	199, // 98: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 99: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	222, // 100: ozone.om.Response.error:type_name -> ozone.common.Error
+	13,  // 101: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	14,  // 102: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	20,  // 103: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	42,  // 104: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	53,  // 105: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	56,  // 106: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	61,  // 107: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	58,  // 108: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	35,  // 109: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	69,  // 110: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	72,  // 111: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	74,  // 112: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	78,  // 113: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	80,  // 114: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	109, // 115: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	105, // 116: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	122, // 117: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	148, // 118: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	153, // 119: ozone.om.Response.users:type_name -> ozone.om.UserList
+	130, // 120: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	85,  // 121: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	90,  // 122: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	95,  // 123: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	118, // 124: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	125, // 125: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	164, // 126: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	99,  // 127: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	159, // 128: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	21,  // 129: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	111, // 130: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	223, // 131: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	224, // 132: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	225, // 133: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	128, // 134: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	172, // 135: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	169, // 136: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	177, // 137: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	179, // 138: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	188, // 139: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	187, // 140: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	191, // 141: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	21,  // 142: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	13,  // 143: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	29,  // 144: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	35,  // 145: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	15,  // 146: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	15,  // 147: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 148: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 149: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 150: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	28,  // 151: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	204, // 152: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	21,  // 153: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	167, // 154: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	195, // 155: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	15,  // 156: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	23,  // 157: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	23,  // 158: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	30,  // 159: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	15,  // 160: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 161: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 162: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 163: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	28,  // 164: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	35,  // 165: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	32,  // 166: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	189, // 167: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 168: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	226, // 169: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	205, // 170: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	15,  // 171: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	206, // 172: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	15,  // 173: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	38,  // 174: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	207, // 175: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	39,  // 176: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
+	39,  // 177: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
+	41,  // 178: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	20,  // 179: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	208, // 180: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	209, // 181: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	210, // 182: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	44,  // 183: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	203, // 184: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	43,  // 185: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	44,  // 186: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	227, // 187: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	45,  // 188: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	29,  // 189: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	48,  // 190: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	49,  // 191: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	47,  // 192: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	15,  // 193: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	43,  // 194: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	44,  // 195: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	227, // 196: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	50,  // 197: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	29,  // 198: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	48,  // 199: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	49,  // 200: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	15,  // 201: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	166, // 202: ozone.om.GetKey.at:type_name -> ozone.om.At
+	46,  // 203: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	20,  // 204: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	211, // 205: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	228, // 206: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	229, // 207: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	15,  // 208: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 209: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	46,  // 210: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	15,  // 211: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	46,  // 212: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	15,  // 213: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	60,  // 214: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	50,  // 215: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	62,  // 216: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	222, // 217: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	15,  // 218: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	50,  // 219: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 220: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 221: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	43,  // 222: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	29,  // 223: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	48,  // 224: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	49,  // 225: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	44,  // 226: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	166, // 227: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	15,  // 228: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 229: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	50,  // 230: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 231: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	212, // 232: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	15,  // 233: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	29,  // 234: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	15,  // 235: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	48,  // 236: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	15,  // 237: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	43,  // 238: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	29,  // 239: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	48,  // 240: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	49,  // 241: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	43,  // 242: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	20,  // 243: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	46,  // 244: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	29,  // 245: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	48,  // 246: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	49,  // 247: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	15,  // 248: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 249: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	44,  // 250: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	227, // 251: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	44,  // 252: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	227, // 253: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	15,  // 254: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	72,  // 255: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	69,  // 256: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	15,  // 257: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	45,  // 258: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	50,  // 259: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	44,  // 260: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	44,  // 261: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	15,  // 262: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 263: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	69,  // 264: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	1,   // 265: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
+	81,  // 266: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	230, // 267: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	228, // 268: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	229, // 269: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	230, // 270: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	230, // 271: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	227, // 272: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	231, // 273: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	86,  // 274: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	229, // 275: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	231, // 276: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	85,  // 277: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	91,  // 278: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	228, // 279: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	93,  // 280: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	213, // 281: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	102, // 282: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	214, // 283: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	215, // 284: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	216, // 285: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	102, // 286: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	94,  // 287: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	96,  // 288: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	97,  // 289: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	97,  // 290: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	97,  // 291: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	97,  // 292: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	217, // 293: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	218, // 294: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	100, // 295: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	230, // 296: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	2,   // 297: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	102, // 298: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	85,  // 299: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	228, // 300: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	107, // 301: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	106, // 302: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	115, // 303: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	114, // 304: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	96,  // 305: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	232, // 306: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	112, // 307: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	3,   // 308: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	115, // 309: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	123, // 310: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	4,   // 311: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	123, // 312: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	229, // 313: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	231, // 314: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	228, // 315: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	229, // 316: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
+	229, // 317: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	142, // 318: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	230, // 319: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	143, // 320: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	148, // 321: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	5,   // 322: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	156, // 323: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	155, // 324: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	155, // 325: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	161, // 326: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	43,  // 327: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	15,  // 328: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	162, // 329: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	189, // 330: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 331: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	169, // 332: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	170, // 333: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	15,  // 334: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	166, // 335: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	166, // 336: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	174, // 337: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	173, // 338: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	173, // 339: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	175, // 340: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	46,  // 341: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	222, // 342: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	15,  // 343: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 344: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	222, // 345: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	15,  // 346: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	15,  // 347: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	166, // 348: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	15,  // 349: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 350: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 351: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 352: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	188, // 353: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	15,  // 354: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 355: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	166, // 356: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	192, // 357: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	46,  // 358: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	46,  // 359: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	15,  // 360: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	166, // 361: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	16,  // 362: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	194, // 363: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	194, // 364: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	15,  // 365: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	189, // 366: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	20,  // 367: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	233, // 368: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	54,  // 369: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	101, // 370: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	97,  // 371: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	234, // 372: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	234, // 373: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	7,   // 374: ozone.om.operation:type_name -> ozone.om.Operation
+	375, // [375:375] is the sub-list for method output_type
+	375, // [375:375] is the sub-list for method input_type
+	374, // [374:375] is the sub-list for extension type_name
+	372, // [372:374] is the sub-list for extension extendee
+	0,   // [0:372] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -20606,6 +21001,7 @@ func file_ompb_om_proto_init() {
 	if File_ompb_om_proto != nil {
 		return
 	}
+	file_ompb_bucket_replication_proto_init()
 	file_ompb_jobs_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_CreateVolume)(nil),
@@ -20618,6 +21014,10 @@ func file_ompb_om_proto_init() {
 		(*Request_ListBuckets)(nil),
 		(*Request_SetBucket)(nil),
 		(*Request_GetBucketDocument)(nil),
+		(*Request_ChangeTargets)(nil),
+		(*Request_ListTargets)(nil),
+		(*Request_ListUnsent)(nil),
+		(*Request_FinishUnsent)(nil),
 		(*Request_CommitKey)(nil),
 		(*Request_GetKey)(nil),
 		(*Request_ListKeys)(nil),
@@ -20736,6 +21136,8 @@ func file_ompb_om_proto_init() {
 		(*Response_Usage)(nil),
 		(*Response_Status)(nil),
 		(*Response_JobLease)(nil),
+		(*Response_Targets)(nil),
+		(*Response_Unsent)(nil),
 		(*Response_Adoption)(nil),
 		(*Response_UndoPlan)(nil),
 		(*Response_Accidents)(nil),
@@ -20767,30 +21169,36 @@ func file_ompb_om_proto_init() {
 		(*SetBucket_UndoWindowNs)(nil),
 		(*SetBucket_SnapshotSchedule)(nil),
 	}
-	file_ompb_om_proto_msgTypes[30].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[42].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[43].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[59].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[27].OneofWrappers = []any{
+		(*ChangeTargets_Address)(nil),
+		(*ChangeTargets_Remove)(nil),
+		(*ChangeTargets_Resync)(nil),
+		(*ChangeTargets_Rules_)(nil),
+	}
+	file_ompb_om_proto_msgTypes[32].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[44].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[45].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[61].OneofWrappers = []any{
 		(*SetKeyLock_Retention)(nil),
 		(*SetKeyLock_LegalHold)(nil),
 	}
-	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[78].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[141].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[158].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[69].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[80].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[88].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[143].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[160].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[193].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[195].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   210,
+			NumMessages:   213,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

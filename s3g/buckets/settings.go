@@ -86,16 +86,3 @@ func (s *Service) FixedConfiguration(doc any) request.Handler {
 		return request.WriteXML(w, doc)
 	})
 }
-
-// AbsentConfiguration returns the handler of GET for a configuration that no bucket can have,
-// because PUT returns 501. Tools that read all settings of a bucket expect the error none.
-func (s *Service) AbsentConfiguration(none *s3err.Error) request.Handler {
-	return s.access.OfBucket(func(_ http.ResponseWriter, r *request.Request, _ client.Bucket) error {
-		return none.WithField("BucketName", r.Bucket)
-	})
-}
-
-// DeleteAbsent handles DELETE of a configuration that no bucket can have.
-func (s *Service) DeleteAbsent(w http.ResponseWriter, _ *request.Request, _ client.Bucket) error {
-	return request.WriteNoContent(w)
-}

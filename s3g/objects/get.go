@@ -143,6 +143,8 @@ func setObjectHeaders(h http.Header, o *client.Object) {
 	}
 	if o.Imported {
 		h["X-Amz-Replication-Status"] = []string{"REPLICA"}
+	} else if o.ReplicationStatus != "" {
+		h["X-Amz-Replication-Status"] = []string{o.ReplicationStatus}
 	}
 	if n := len(o.Parts); n > 0 {
 		h["X-Amz-Mp-Parts-Count"] = []string{strconv.Itoa(n)}

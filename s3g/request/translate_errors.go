@@ -187,7 +187,6 @@ func keptOnError(name string) bool {
 // is the parameter that selects the operation.
 func NotImplemented(op, sub string) error {
 	instead := map[string]string{
-		"replication":         `"mc mirror --watch" and "ozone s3 import" copy buckets to another store.`,
 		"select":              "Fetch the object with GetObject, and select from it.",
 		"restore":             "Objects are never archived: GetObject returns them at once.",
 		"torrent":             "Use GetObject.",

@@ -103,12 +103,27 @@ type History interface {
 	ListSnapshots(ctx context.Context, ref client.BucketRef) ([]client.Snapshot, error)
 }
 
+// Targets manages the replication of buckets to other stores.
+type Targets interface {
+	SetTarget(ctx context.Context, ref client.BucketRef, id uint64, a client.TargetAddress) (client.Target, error)
+	RemoveTarget(ctx context.Context, ref client.BucketRef, id uint64) error
+	ResyncTarget(ctx context.Context, ref client.BucketRef, id uint64) error
+	ListTargets(ctx context.Context, ref client.BucketRef) ([]client.Target, error)
+	SetReplicationRules(ctx context.Context, ref client.BucketRef, document []byte, rules []client.ReplicationRule,
+		expectedOwner string) error
+	ListUnsent(ctx context.Context, t *client.Target, failed bool, after []byte) (client.Target, []client.Unsent, error)
+	FinishUnsent(ctx context.Context, t *client.Target, done []client.Unsent) error
+	RunWithLease(ctx context.Context, job string, report func() client.JobReport,
+		work func(context.Context) error) error
+}
+
 // Store is the store behind the gateway; *client.Client implements it.
 type Store interface {
 	Buckets
 	Objects
 	Uploads
 	History
+	Targets
 	Cluster
 	iam.Store
 	// Credential returns ozerr.UserNotFound if there is no active access key with that id.

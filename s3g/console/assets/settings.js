@@ -4,6 +4,7 @@
 import { choice, count, field, h, iconButton, icon, problem, select, size } from './dom.js';
 import { deleteBucket, versioningDocument } from './buckets.js';
 import { tabs } from './objects.js';
+import { replicationCard } from './replication.js';
 import { S3Error } from './s3.js';
 import { duration } from './undo.js';
 import { build, children, format, parse, text } from './xml.js';
@@ -12,7 +13,7 @@ export async function settingsPage(app, { bucket }) {
   await app.s3.send('HEAD', { bucket });
   const cards = (await Promise.all([versioning, undo, policy, quota, redundancy, lifecycle, encryption, cors, notifications].map(setting => card(app, bucket, setting(bucket, app))))).filter(Boolean);
   if (cards.length < 2) throw new S3Error(403, 'AccessDenied', 'Only the owner of this bucket can see and change its settings.');
-  cards.push(others(app, bucket), h('section', { class: 'card' }, h('h2', {}, 'Delete bucket'),
+  cards.push(...await replicationCard(app, bucket), others(app, bucket), h('section', { class: 'card' }, h('h2', {}, 'Delete bucket'),
     h('p', { class: 'dim' }, 'This deletes the bucket and, if you want, everything in it.'),
     h('div', { class: 'actions' }, h('button', { type: 'button', class: 'danger', onclick: () => deleteBucket(app, bucket) }, 'Delete bucket…'))));
   return [

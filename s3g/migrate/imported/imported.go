@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -46,6 +47,7 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 			if from, err = readOriginal(r); err != nil {
 				return err
 			}
+			r.Request = r.WithContext(client.AsReplica(r.Context()))
 		}
 		if from.keeps, err = s.mustKeep(r, on, from.version); err != nil {
 			return err

@@ -50,7 +50,7 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if b.minioRules, err = b.hasMinIORules(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
-	if b.exists, err = b.to.core.BucketExists(ctx, b.name); err == nil && !b.exists {
+	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err == nil && !b.exists {
 		err = b.found(ctx, b.difference(Missing), func() error { return b.create(ctx) })
 	}
 	b.versioning, b.locked = versioningStatus(versioning), lock != nil
@@ -64,7 +64,7 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 }
 
 func (b *bucketImport) create(ctx context.Context) error {
-	if err := b.to.core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
+	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
 		return err
 	}
 	b.exists = true
@@ -85,7 +85,7 @@ func (b *bucketImport) enableProtection(ctx context.Context) error {
 	b.suspended = b.versioned && versioningStatus(now) == minio.Suspended
 	lock, err := b.to.setting(ctx, b.name, "object-lock")
 	if b.retains = hasDefaultRetention(lock); err == nil && b.locked && lock == nil {
-		err = b.to.core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
+		err = b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
 	}
 	return err
 }
@@ -96,13 +96,13 @@ func hasDefaultRetention(lock []byte) bool { return bytes.Contains(lock, []byte(
 func (b *bucketImport) compare(ctx context.Context) error {
 	var err error
 	if b.suspended { // copies keep their ids only while versioning is enabled
-		err = b.to.core.EnableVersioning(ctx, b.name)
+		err = b.to.Core.EnableVersioning(ctx, b.name)
 	}
 	if err == nil && b.exists && b.from != nil {
 		err = b.compareObjects(ctx)
 	}
 	if b.suspended { // also after an interruption, or the next import would take it for a change by an operator
-		err = cmp.Or(err, b.to.core.SuspendVersioning(context.WithoutCancel(ctx), b.name))
+		err = cmp.Or(err, b.to.Core.SuspendVersioning(context.WithoutCancel(ctx), b.name))
 	}
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func (b *bucketImport) find(ctx context.Context, key string) (source, here []ver
 // extraBuckets handles the buckets that only the destination has. To remove one, it deletes the copies in it; what
 // clients have written stays, and then the bucket too.
 func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
-	buckets, err := im.to.core.ListBuckets(ctx)
+	buckets, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
 		return im.unchecked(ctx, Difference{Subject: "list of buckets"}, err)
 	}
@@ -199,13 +199,13 @@ func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
 			continue
 		}
 		b := &bucketImport{importer: im, name: bucket.Name, versioned: true, gone: true}
-		hidden, err := im.from.core.BucketExists(ctx, b.name) // its list may show only some buckets
+		hidden, err := im.from.Core.BucketExists(ctx, b.name) // its list may show only some buckets
 		if err == nil && !hidden {
 			err = b.found(ctx, b.difference(Extra), func() error {
 				if err := b.compareObjects(ctx); err != nil {
 					return err
 				}
-				return b.to.core.RemoveBucket(ctx, b.name)
+				return b.to.Core.RemoveBucket(ctx, b.name)
 			})
 		}
 		if err := im.unchecked(ctx, b.difference(""), err); err != nil {

@@ -13,6 +13,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/tags"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // errChanged means that the object has changed in one of the stores since it was listed.
@@ -108,12 +111,11 @@ func (o *objectImport) misplaced(places map[string]int) map[int64]bool {
 	return wrong
 }
 
-// destinationID returns the id of the copy of a version. Ids of MinIO, AWS and Ceph stay the same. Other ids,
-// including those of another Mini Ozone, cannot be used. They are replaced by a UUID that depends only on the id.
+// destinationID returns the id of the copy of a version. Ids of MinIO, AWS and Ceph stay the same, and those of
+// another Mini Ozone get dashes. Other ids cannot be used. They are replaced by a UUID that depends only on the id.
 func destinationID(id string) string {
-	own := len(id) == 32 && strings.Trim(id, "0123456789abcdef") == ""
-	if id == "" || id == "null" || (!own && (len(id) == 32 || len(id) == 36)) {
-		return cmp.Or(id, "null")
+	if id == "" || id == "null" || len(id) == 32 || len(id) == 36 {
+		return cmp.Or(versionid.Dashed(id), "null")
 	}
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte(id)).String()
 }
@@ -191,7 +193,7 @@ func (o *objectImport) changeable(ctx context.Context, here version,
 				return err
 			}
 			options := minio.PutObjectTaggingOptions{VersionID: here.id}
-			return o.to.core.PutObjectTagging(ctx, o.name, o.key, set, options)
+			return o.to.Core.PutObjectTagging(ctx, o.name, o.key, set, options)
 		})
 	}
 	return names, fixes
@@ -214,7 +216,7 @@ func (o *objectImport) setLegalHold(ctx context.Context, id string, on bool) err
 		status = minio.LegalHoldEnabled
 	}
 	options := minio.PutObjectLegalHoldOptions{VersionID: id, Status: &status}
-	return o.to.core.PutObjectLegalHold(ctx, o.name, o.key, options)
+	return o.to.Core.PutObjectLegalHold(ctx, o.name, o.key, options)
 }
 
 func (o *objectImport) setRetention(ctx context.Context, id string, r retention) error {
@@ -222,7 +224,7 @@ func (o *objectImport) setRetention(ctx context.Context, id string, r retention)
 	if r.mode != "" {
 		options.Mode, options.RetainUntilDate = &r.mode, &r.until
 	}
-	return o.to.core.PutObjectRetention(ctx, o.name, o.key, options)
+	return o.to.Core.PutObjectRetention(ctx, o.name, o.key, options)
 }
 
 // onlyHere handles a version that the listing of the source lacks. It is extra if it is a copy.
@@ -254,7 +256,7 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 		_, err := o.from.properties(ctx, o.name, o.key, v)
 		return err
 	})
-	if errors.Is(err, errChanged) || status(err) == http.StatusBadRequest { // it cannot have such an id
+	if errors.Is(err, errChanged) || s3client.Status(err) == http.StatusBadRequest { // it cannot have such an id
 		return false, nil
 	}
 	return err == nil, err
@@ -262,21 +264,21 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 
 // remove deletes a copy. With Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
 func (o *objectImport) remove(ctx context.Context, v version, have *properties) error {
-	r := request{method: http.MethodDelete, bucket: o.name, key: o.key, header: http.Header{}}
+	r := request{Method: http.MethodDelete, Bucket: o.name, Key: o.key, Header: http.Header{}}
 	if o.versioned {
-		r.query = v.query()
+		r.Query = v.query()
 	}
 	if !v.marker { // a client may replace it meanwhile
-		r.header.Set("If-Match", quoted(v.etag))
+		r.Header.Set("If-Match", quoted(v.etag))
 	}
 	if o.Overwrite && have.retention.mode == minio.Governance {
-		r.header.Set("X-Amz-Bypass-Governance-Retention", "true")
+		r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}
 	if o.Overwrite && have.legalHold {
 		if err := o.setLegalHold(ctx, v.id, false); err != nil {
 			return err
 		}
 	}
-	_, err := o.to.send(ctx, r)
+	_, err := o.to.Send(ctx, r)
 	return orChanged(err)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // copy writes a version of the source to the destination, which puts it in its place by its date.
@@ -115,15 +116,15 @@ func (b *bucketImport) marker(ctx context.Context, c copied) error {
 	return b.patience.retry(ctx, func() error {
 		h := c.header()
 		h.Set(api.SourceMarkerHeader, "true")
-		_, err := b.to.send(ctx,
-			request{method: http.MethodDelete, bucket: b.name, key: c.key, query: c.query(), header: h})
+		_, err := b.to.Send(ctx,
+			request{Method: http.MethodDelete, Bucket: b.name, Key: c.key, Query: c.query(), Header: h})
 		return err
 	})
 }
 
 // orChanged returns errChanged if err means that a condition of the request is not met, else err.
 func orChanged(err error) error {
-	switch status(err) {
+	switch s3client.Status(err) {
 	case http.StatusPreconditionFailed, http.StatusNotFound, http.StatusConflict:
 		return errChanged
 	}
@@ -167,7 +168,7 @@ func (b *bucketImport) whole(ctx context.Context, c copied) error {
 	if !addDigest(h, p.checksum, c.etag, opaqueETag(resp.Header)) {
 		return errNoDigest
 	}
-	_, err = b.put(ctx, request{key: c.key, query: c.query(), header: h, size: c.size}, resp.Body)
+	_, err = b.put(ctx, request{Key: c.key, Query: c.query(), Header: h, Size: c.size}, resp.Body)
 	return orChanged(err)
 }
 
@@ -176,12 +177,12 @@ func unquoted(etag string) string { return strings.Trim(etag, `"`) }
 // put stores a body and counts its bytes.
 func (b *bucketImport) put(ctx context.Context, r request, body io.Reader) (http.Header, error) {
 	counted := &countingReader{r: body, total: &b.progress.CopiedBytes}
-	r.method, r.bucket, r.body = http.MethodPut, b.name, counted
-	h, err := b.to.send(ctx, r)
+	r.Method, r.Bucket, r.Body = http.MethodPut, b.name, counted
+	h, err := b.to.Send(ctx, r)
 	if err != nil {
 		b.progress.CopiedBytes.Add(-counted.n.Load())
 		if cause := counted.err.Load(); cause != nil { // why the body was incomplete
-			err = fmt.Errorf("%s: %w", b.from.url, *cause)
+			err = fmt.Errorf("%s: %w", b.from.URL, *cause)
 		}
 	}
 	return h, err
@@ -214,7 +215,7 @@ func (b *bucketImport) get(ctx context.Context, method string, c copied, query u
 	}
 	h.Set("If-Match", quoted(c.etag))
 	h.Set("X-Amz-Checksum-Mode", "ENABLED")
-	resp, err := b.from.do(ctx, request{method: method, bucket: b.name, key: c.key, query: query, header: h})
+	resp, err := b.from.Do(ctx, request{Method: method, Bucket: b.name, Key: c.key, Query: query, Header: h})
 	return resp, orChanged(err)
 }
 

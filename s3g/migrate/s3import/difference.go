@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // The kinds of differences. Each is the first word of its line.
@@ -81,7 +82,7 @@ func (im *importer) found(ctx context.Context, d Difference, fix func() error) e
 		im.report(d)
 	case fixes:
 		if err := fix(); err != nil {
-			im.remember(d, describe(err))
+			im.remember(d, s3client.Describe(err))
 			return im.fatal(ctx, err)
 		}
 		if d.Kind == Extra {
@@ -100,7 +101,7 @@ func (im *importer) unchecked(ctx context.Context, d Difference, err error) erro
 	if stop := im.fatal(ctx, err); stop != nil && !errors.Is(stop, errChanged) {
 		return stop
 	}
-	d.Kind, d.Reason = Unchecked, describe(err)
+	d.Kind, d.Reason = Unchecked, s3client.Describe(err)
 	return im.found(ctx, d, nil)
 }
 
@@ -116,7 +117,7 @@ func (im *importer) fatal(ctx context.Context, err error) error {
 			return down
 		}
 		return im.failed(im.to, err)
-	case status(err) == 0:
+	case s3client.Status(err) == 0:
 		return im.reachable(ctx)
 	}
 	return nil

@@ -29,6 +29,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // Incomplete is the code of the error if the stores differ at the end.
@@ -103,11 +104,11 @@ func Run(ctx context.Context, o Options, p *Progress) error {
 	if err != nil {
 		return err
 	}
-	defer im.to.close()
+	defer im.to.Close()
 	if im.from, err = newStore(o.From, minio.BucketLookupAuto, im.Threads); err != nil {
 		return err
 	}
-	defer im.from.close()
+	defer im.from.Close()
 	im.settings = im.from
 	if err := im.reachable(ctx); err != nil {
 		return err
@@ -168,7 +169,7 @@ func (im *importer) bucketNames(ctx context.Context) (names []string, err error)
 	if len(im.Buckets) > 0 {
 		return im.Buckets, nil
 	}
-	buckets, err := im.from.core.ListBuckets(ctx)
+	buckets, err := im.from.Core.ListBuckets(ctx)
 	for _, b := range buckets {
 		names = append(names, b.Name)
 	}
@@ -200,8 +201,8 @@ func (im *importer) reachable(ctx context.Context) error {
 		if s == nil {
 			continue
 		}
-		_, err := s.core.ListBuckets(ctx)
-		if err != nil && (status(err) == 0 || hopeless(err)) {
+		_, err := s.Core.ListBuckets(ctx)
+		if err != nil && (s3client.Status(err) == 0 || hopeless(err)) {
 			return im.failed(s, err)
 		}
 	}
@@ -213,20 +214,20 @@ func (im *importer) failed(s *store, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return ozerr.Wrap(ozerr.Canceled, err, "the import was interrupted. Run the same command again to continue")
 	}
-	code, reason := ozerr.Unavailable, describe(err)
+	code, reason := ozerr.Unavailable, s3client.Describe(err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case untrusted:
 		reason += "; to trust the certificate, name its file in SSL_CERT_FILE"
-	case s == im.to && hopeless(err) && status(err) == http.StatusForbidden:
+	case s == im.to && hopeless(err) && s3client.Status(err) == http.StatusForbidden:
 		code = ozerr.PermissionDenied
 		reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 	case hopeless(err):
 		code = ozerr.PermissionDenied
-	case s == im.to && status(err) == 0:
+	case s == im.to && s3client.Status(err) == 0:
 		reason += "; --endpoint is the address of Mini Ozone, such as http://localhost:9000 for \"ozone server\""
 	}
-	return ozerr.Wrap(code, errors.New(reason), "%s", s.url)
+	return ozerr.Wrap(code, errors.New(reason), "%s", s.URL)
 }
 
 // count counts the objects of the source, for the estimate of the remaining time. Errors are left

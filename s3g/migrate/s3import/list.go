@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // object is a key with its versions, the oldest first.
@@ -44,7 +46,7 @@ func (s *store) objects(ctx context.Context, bucket, prefix string, versions boo
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		var o object
-		for info := range s.core.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{
+		for info := range s.Core.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{
 			Prefix: prefix, Recursive: true, WithVersions: versions, FetchOwner: new(false),
 		}) {
 			if info.Err != nil {
@@ -105,9 +107,9 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 	if found != nil {
 		return found, nil
 	} else if err == nil {
-		info, err = s.core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
+		info, err = s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
 	}
-	if status(err) == http.StatusNotFound || status(err) == http.StatusBadRequest { // it cannot have such a key
+	if s3client.Status(err) == http.StatusNotFound || s3client.Status(err) == http.StatusBadRequest { // it cannot have such a key
 		return nil, nil
 	}
 	if err != nil {

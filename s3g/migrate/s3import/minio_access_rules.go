@@ -9,6 +9,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>` +
@@ -20,12 +21,12 @@ func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
 	if !b.minio || b.from == nil {
 		return b.minio, nil
 	}
-	_, err := b.from.send(ctx, request{method: http.MethodGet, bucket: b.name,
-		query: url.Values{"publicAccessBlock": {""}}})
+	_, err := b.from.Send(ctx, request{Method: http.MethodGet, Bucket: b.name,
+		Query: url.Values{"publicAccessBlock": {""}}})
 	switch {
 	case minio.ToErrorResponse(err).Code == "NotImplemented":
 		return true, nil
-	case status(err)/100 == 4:
+	case s3client.Status(err)/100 == 4:
 		return false, nil
 	}
 	return false, err

@@ -47,7 +47,7 @@ func Exported(ctx context.Context, zipped []byte, o Options, p *Progress) error 
 	if err != nil {
 		return err
 	}
-	defer im.to.close()
+	defer im.to.Close()
 	im.settings, im.minio = exported(files), true
 	if err := im.reachable(ctx); err != nil {
 		return err
@@ -81,7 +81,7 @@ func Export(ctx context.Context, from Endpoint, buckets []string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer s.Close()
 	var all []api.Document
 	for _, bucket := range buckets {
 		for _, file := range exportedFiles {

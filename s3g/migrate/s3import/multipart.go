@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // pieces are the parts in which an object is copied. They are those of the source, so that the
@@ -100,7 +101,7 @@ func (b *bucketImport) parts(ctx context.Context, c copied) error {
 	}
 	if err != nil {
 		// If this fails, the store removes the upload later.
-		_ = b.to.core.AbortMultipartUpload(context.WithoutCancel(ctx), b.name, c.key, id)
+		_ = b.to.Core.AbortMultipartUpload(context.WithoutCancel(ctx), b.name, c.key, id)
 	}
 	if minio.ToErrorResponse(err).Code == "EntityTooSmall" { // parts of any size were appended to the object
 		return b.once(ctx, c)
@@ -111,7 +112,7 @@ func (b *bucketImport) parts(ctx context.Context, c copied) error {
 // layout returns the parts of a version in p.
 func (b *bucketImport) layout(ctx context.Context, c copied, p *pieces) error {
 	resp, err := b.get(ctx, http.MethodHead, c, url.Values{"partNumber": {"1"}}, http.Header{})
-	if s := status(err); s >= 400 && s < 500 && !errors.Is(err, errChanged) { // the store does not know the parameter
+	if s := s3client.Status(err); s >= 400 && s < 500 && !errors.Is(err, errChanged) { // the store does not know the parameter
 		resp, err = b.get(ctx, http.MethodHead, c, url.Values{}, http.Header{})
 	}
 	if err != nil {
@@ -130,7 +131,7 @@ func (b *bucketImport) layout(ctx context.Context, c copied, p *pieces) error {
 func (b *bucketImport) begin(ctx context.Context, c copied, h http.Header, p *pieces) (string, error) {
 	query := c.query()
 	query.Set("uploads", "")
-	resp, err := b.to.do(ctx, request{method: http.MethodPost, bucket: b.name, key: c.key, query: query, header: h})
+	resp, err := b.to.Do(ctx, request{Method: http.MethodPost, Bucket: b.name, Key: c.key, Query: query, Header: h})
 	if err != nil {
 		return "", err
 	}
@@ -202,7 +203,7 @@ func (b *bucketImport) part(ctx context.Context, c copied, id string, number int
 		return part, 0, errors.New("the source does not say how long the part is")
 	}
 	h, err = b.put(ctx, request{
-		key: c.key, query: url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(number)}}, size: resp.ContentLength,
+		Key: c.key, Query: url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(number)}}, Size: resp.ContentLength,
 	}, resp.Body)
 	return minio.CompletePart{
 		PartNumber: number, ETag: unquoted(h.Get("Etag")),
@@ -232,6 +233,6 @@ func (b *bucketImport) complete(ctx context.Context, c copied, id string, parts 
 	case c.guard != nil:
 		o.SetMatchETagExcept("*")
 	}
-	_, err := b.to.core.CompleteMultipartUpload(ctx, b.name, c.key, id, parts, o)
+	_, err := b.to.Core.CompleteMultipartUpload(ctx, b.name, c.key, id, parts, o)
 	return orChanged(err)
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // properties are all that a version has besides its content and what listings show. A copy states all of them, and
@@ -136,10 +138,10 @@ func meaning(h http.Header, name string) string {
 
 // properties reads the properties of a version without its tags. The error is errChanged if the version is gone.
 func (s *store) properties(ctx context.Context, bucket, key string, v version) (properties, error) {
-	r := request{method: http.MethodHead, bucket: bucket, key: key, query: v.query(),
-		header: http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}}
-	h, err := s.send(ctx, r)
-	if v.marker && status(err) == http.StatusMethodNotAllowed {
+	r := request{Method: http.MethodHead, Bucket: bucket, Key: key, Query: v.query(),
+		Header: http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}}
+	h, err := s.Send(ctx, r)
+	if v.marker && s3client.Status(err) == http.StatusMethodNotAllowed {
 		err = nil
 	}
 	return propertiesOf(h), orChanged(err)
@@ -154,12 +156,12 @@ func (b *bucketImport) confirmLocks(ctx context.Context, key string, v version, 
 		}
 		query := url.Values{name: {""}}
 		maps.Copy(query, v.query())
-		_, err := b.from.send(ctx, request{method: http.MethodGet, bucket: b.name, key: key, query: query})
-		if status(err) == http.StatusForbidden {
+		_, err := b.from.Send(ctx, request{Method: http.MethodGet, Bucket: b.name, Key: key, Query: query})
+		if s3client.Status(err) == http.StatusForbidden {
 			e := minio.ToErrorResponse(err)
 			e.Message = "The key of the source needs s3:GetObjectRetention and s3:GetObjectLegalHold."
 			return e
-		} else if err != nil && status(err) != http.StatusNotFound && status(err) != http.StatusBadRequest { // no lock
+		} else if err != nil && s3client.Status(err) != http.StatusNotFound && s3client.Status(err) != http.StatusBadRequest { // no lock
 			return err
 		}
 	}
@@ -168,7 +170,7 @@ func (b *bucketImport) confirmLocks(ctx context.Context, key string, v version, 
 
 // readTags adds the tags of a version to p.
 func (s *store) readTags(ctx context.Context, bucket, key string, v version, p *properties) error {
-	tags, err := s.core.GetObjectTagging(ctx, bucket, key, minio.GetObjectTaggingOptions{VersionID: v.id})
+	tags, err := s.Core.GetObjectTagging(ctx, bucket, key, minio.GetObjectTaggingOptions{VersionID: v.id})
 	if err != nil {
 		return fmt.Errorf("read the tags: %w", orChanged(err))
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // minioOwner is the owner in the list of buckets of every MinIO server.
@@ -40,19 +41,19 @@ func (im *importer) findMinIO(ctx context.Context) error {
 
 // rawBucketList returns the source's response to ListBuckets, whose owner minio-go drops.
 func (im *importer) rawBucketList(ctx context.Context) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, im.from.url+"/", nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, im.from.URL+"/", nil)
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	e := im.From
 	signed := signer.SignV4(*r, e.AccessKey, e.SecretKey, e.SessionToken, cmp.Or(e.Region, "us-east-1"))
-	resp, err := im.from.http.Do(signed)
+	resp, err := im.from.HTTP.Do(signed)
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode >= http.StatusInternalServerError {
-		return nil, responseError(resp)
+		return nil, s3client.ResponseError(resp)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	return io.ReadAll(resp.Body)
@@ -63,7 +64,7 @@ func (s *store) id(ctx context.Context) string {
 	var info struct{ DeploymentID string }
 	doc, _ := s.admin.Send(ctx, http.MethodGet, "info", nil, nil) // only administrators may ask
 	_ = json.Unmarshal(doc, &info)
-	return cmp.Or(info.DeploymentID, s.url)
+	return cmp.Or(info.DeploymentID, s.URL)
 }
 
 // confirmSource refuses an import from the destination itself, which would add its versions again under other ids.
@@ -80,15 +81,15 @@ func (im *importer) confirmSource(ctx context.Context) error {
 	case !im.Delete || im.DryRun:
 		return nil
 	}
-	ours, err := im.to.core.ListBuckets(ctx)
+	ours, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
 		return im.failed(im.to, err)
 	}
 	ours = slices.DeleteFunc(ours, func(b minio.BucketInfo) bool {
 		return len(im.Buckets) > 0 && !slices.Contains(im.Buckets, b.Name)
 	})
-	theirs, err := im.from.core.ListBuckets(ctx)
-	if err != nil && status(err) != http.StatusForbidden {
+	theirs, err := im.from.Core.ListBuckets(ctx)
+	if err != nil && s3client.Status(err) != http.StatusForbidden {
 		return im.failed(im.from, err)
 	}
 	if len(ours) == 0 || slices.ContainsFunc(ours, func(here minio.BucketInfo) bool {
@@ -100,5 +101,5 @@ func (im *importer) confirmSource(ctx context.Context) error {
 	}
 	return ozerr.New(ozerr.InvalidArgument, "nothing was changed, because %s lists no bucket that is older than its "+
 		"copy in Mini Ozone. Check the address, and that the server has its disks. If --delete is right all the same, "+
-		"put the line %q in the file of --accept", im.from.url, d)
+		"put the line %q in the file of --accept", im.from.URL, d)
 }

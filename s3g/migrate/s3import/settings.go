@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // settings is where the settings of buckets come from.
@@ -130,8 +131,8 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 		}
 		return configured(name, doc)
 	}
-	resp, err := s.do(ctx, request{method: http.MethodGet, bucket: bucket, query: url.Values{name: {""}}})
-	switch status(err) {
+	resp, err := s.Do(ctx, request{Method: http.MethodGet, Bucket: bucket, Query: url.Values{name: {""}}})
+	switch s3client.Status(err) {
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented:
 		if minio.ToErrorResponse(err).Code != minio.NoSuchBucket {
 			return nil, nil
@@ -184,18 +185,18 @@ func (s *store) set(ctx context.Context, bucket, name string, doc []byte) error 
 			"versioning": versioningDocument(minio.Suspended), "quota": api.NewQuota(0).JSON(),
 		}[name]
 	}
-	r := request{method: http.MethodDelete, bucket: bucket, query: url.Values{name: {""}}}
+	r := request{Method: http.MethodDelete, Bucket: bucket, Query: url.Values{name: {""}}}
 	switch sum := md5.Sum(doc); {
 	case name == "quota":
 		_, err := s.admin.Send(ctx, http.MethodPut, "set-bucket-quota", url.Values{"bucket": {bucket}}, doc)
 		return err
 	case doc != nil:
-		r.method, r.body, r.size = http.MethodPut, bytes.NewReader(doc), int64(len(doc))
-		r.header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+		r.Method, r.Body, r.Size = http.MethodPut, bytes.NewReader(doc), int64(len(doc))
+		r.Header = http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
 	case name == "object-lock":
 		return errLockStays
 	}
-	_, err := s.send(ctx, r)
+	_, err := s.Send(ctx, r)
 	return err
 }
 

@@ -40,6 +40,13 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"get-bucket-quota": {method: "GET", needs: needs("admin:GetBucketQuota"), parse: getQuota},
 		"set-bucket-quota": {method: "PUT", needs: needs("admin:SetBucketQuota"), parse: setQuota},
 
+		"set-remote-target":   {method: "PUT", needs: needs("admin:SetBucketTarget"), parse: withTargets(setTarget)},
+		"list-remote-targets": {method: "GET", needs: needs("admin:GetBucketTarget"), parse: withTargets(listTargets)},
+		"remove-remote-target": {method: "DELETE", needs: needs("admin:SetBucketTarget"),
+			parse: withTargets(removeTarget), status: http.StatusNoContent},
+		"replication/mrf":  {method: "GET", needs: needs("admin:ReplicationDiff"), parse: withTargets(backlog(false))},
+		"replication/diff": {method: "POST", needs: needs("admin:ReplicationDiff"), parse: withTargets(backlog(true))},
+
 		"add-user": {method: "PUT", needs: needs("iam:CreateUser", "iam:CreateAccessKey", "iam:UpdateAccessKey"),
 			alias: "admin:CreateUser", parse: addUser},
 		"remove-user": {method: "DELETE", needs: needs("iam:DeleteUser", "iam:DeleteAccessKey"),

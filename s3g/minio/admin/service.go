@@ -142,6 +142,8 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	case nil:
 	case stream:
 		return c.streamRequests(w, op)
+	case jsonLines:
+		body = result
 	case file:
 		body, contentType = result, "application/zip"
 	default:

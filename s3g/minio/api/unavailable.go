@@ -10,9 +10,9 @@ type Unavailable struct {
 // UnavailableFeatures returns the advice that both the gateway and our mc give.
 func UnavailableFeatures() []Unavailable {
 	return []Unavailable{
-		{"replicate,admin replicate,batch",
-			"site-replication,set-remote-target,list-remote-targets,list-jobs,start-job",
-			`"ozone s3 import" and "ozone mc mirror" copy buckets to another store; docs/backup.md has more ways`},
+		{"replicate", "", `use "ozone replicate", or MinIO's own mc`},
+		{"admin replicate,batch", "site-replication,list-jobs,start-job",
+			`"ozone replicate" replicates buckets, and "ozone s3 import" copies them with users and settings`},
 		{"sql", "", `S3 Select is not available; fetch the object with "ozone mc cat"`},
 		{"idp", "idp-config,idp", `docs/iam.md shows how users sign in with an identity provider`},
 		{"support", "", `"ozone admin status" shows what is wrong, and "ozone freon s3kg" measures the speed`},

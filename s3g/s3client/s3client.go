@@ -1,4 +1,5 @@
-package s3import
+// Package s3client sends requests to another S3 store, with exactly the headers that the caller gives.
+package s3client
 
 import (
 	"context"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
-	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
 // Endpoint is the address of an S3 store with the credentials for it.
@@ -31,15 +31,15 @@ type Endpoint struct {
 // stalled is how long a connection may make no progress.
 const stalled = 2 * time.Minute
 
-// store is a client of one of the two stores.
-type store struct {
-	url   string
-	core  *minio.Core
-	http  *http.Client
-	admin api.Client
+// Client is a client of one store.
+type Client struct {
+	URL  string
+	Core *minio.Core
+	HTTP *http.Client
 }
 
-func newStore(e Endpoint, lookup minio.BucketLookupType, connections int) (*store, error) {
+// New returns a client that keeps up to so many idle connections.
+func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, error) {
 	u, err := url.Parse(e.URL)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the address of a store must be of the form http://host:port")
@@ -66,13 +66,11 @@ func newStore(e Endpoint, lookup minio.BucketLookupType, connections int) (*stor
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "the address %q", u.Host)
 	}
-	s := &store{url: u.Scheme + "://" + u.Host, core: core, http: &http.Client{Transport: transport}}
-	s.admin = api.Client{URL: s.url, AccessKey: e.AccessKey, SecretKey: e.SecretKey, SessionToken: e.SessionToken,
-		HTTP: s.http}
-	return s, nil
+	return &Client{URL: u.Scheme + "://" + u.Host, Core: core, HTTP: &http.Client{Transport: transport}}, nil
 }
 
-func (s *store) close() { s.http.CloseIdleConnections() }
+// Close closes the idle connections.
+func (s *Client) Close() { s.HTTP.CloseIdleConnections() }
 
 // dial returns a connection that fails when it makes no progress for a while.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -80,6 +78,10 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := d.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
+	}
+	// A request that was given up must not arrive later, when the network works again.
+	if tcp, ok := c.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only if the connection is already broken
 	}
 	return &watchedConn{c}, nil
 }
@@ -100,45 +102,46 @@ func (c *watchedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// request is a request whose headers must reach the other side unchanged. The methods of
+// Request is a request whose headers must reach the other side unchanged. The methods of
 // minio-go drop some.
-type request struct {
-	method, bucket, key string
-	query               url.Values
-	header              http.Header
-	body                io.Reader
-	size                int64
+type Request struct {
+	Method, Bucket, Key string
+	Query               url.Values
+	Header              http.Header
+	Body                io.Reader
+	Size                int64
 }
 
-// do sends a request. If the status is 2xx, the caller closes the body of the response. With any other status, do
+// Do sends a request. If the status is 2xx, the caller closes the body of the response. With any other status, Do
 // returns the response together with an error.
-func (s *store) do(ctx context.Context, r request) (*http.Response, error) {
-	u, err := s.core.PresignHeader(ctx, r.method, r.bucket, r.key, time.Hour, r.query, r.header)
+func (s *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
+	u, err := s.Core.PresignHeader(ctx, r.Method, r.Bucket, r.Key, time.Hour, r.Query, r.Header)
 	if err != nil {
 		return nil, err
 	}
-	if r.size == 0 {
-		r.body = http.NoBody
+	if r.Size == 0 {
+		r.Body = http.NoBody
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, u.String(), r.body)
+	req, err := http.NewRequestWithContext(ctx, r.Method, u.String(), r.Body)
 	if err != nil {
 		return nil, err
 	}
-	req.ContentLength = r.size
-	if r.header != nil {
-		req.Header = r.header
+	req.ContentLength = r.Size
+	if r.Header != nil {
+		req.Header = r.Header
 	}
-	resp, err := s.http.Do(req)
+	resp, err := s.HTTP.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.url, redact.Error(err))
+		return nil, fmt.Errorf("%s: %w", s.URL, redact.Error(err))
 	}
 	if resp.StatusCode >= 200 && resp.StatusCode < 300 {
 		return resp, nil
 	}
-	return resp, responseError(resp)
+	return resp, ResponseError(resp)
 }
 
-func responseError(resp *http.Response) error {
+// ResponseError returns the error in a response, and closes its body.
+func ResponseError(resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	_ = resp.Body.Close()
 	var e minio.ErrorResponse
@@ -149,9 +152,9 @@ func responseError(resp *http.Response) error {
 	return e
 }
 
-// send is like do, for requests whose response has no body. It returns the headers, also those of an error.
-func (s *store) send(ctx context.Context, r request) (http.Header, error) {
-	resp, err := s.do(ctx, r)
+// Send is like Do, for Requests whose response has no body. It returns the headers, also those of an error.
+func (s *Client) Send(ctx context.Context, r Request) (http.Header, error) {
+	resp, err := s.Do(ctx, r)
 	if resp == nil {
 		return nil, err
 	} else if err != nil {
@@ -161,14 +164,14 @@ func (s *store) send(ctx context.Context, r request) (http.Header, error) {
 	return resp.Header, errors.Join(err, resp.Body.Close())
 }
 
-// status returns the HTTP status of an S3 error, 0 for other errors.
-func status(err error) int {
+// Status returns the HTTP status of an S3 error, 0 for other errors.
+func Status(err error) int {
 	e, _ := errors.AsType[minio.ErrorResponse](err)
 	return e.StatusCode
 }
 
-// describe returns the text of an error, with S3's code if it has one.
-func describe(err error) string {
+// Describe returns the text of an error, with S3's code if it has one.
+func Describe(err error) string {
 	if e, ok := errors.AsType[minio.ErrorResponse](err); ok && e.Message != "" {
 		return e.Code + ": " + e.Message
 	}

@@ -1,0 +1,149 @@
+package client
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// TargetAddress says how a bucket of another store is reached.
+type TargetAddress struct {
+	URL, Bucket, Region string
+	Path                string // whether the bucket is in the path of URLs: "on", "off" or "" for automatic
+	AccessKey, Secret   string
+	Versions            bool // it gets all versions with their ids; otherwise the current state of each key
+}
+
+// Target is a bucket of another store, to which one bucket of this store is replicated.
+type Target struct {
+	TargetAddress // only ListUnsent returns the secret
+	ID, SourceID  uint64
+	Source        BucketRef
+	Job           string // for RunWithLease
+	Enabled       bool   // it has a rule that is enabled
+
+	Waiting, Failed      uint64 // changes; Waiting does not include the failed ones
+	Sent, SentBytes      uint64 // since ScanBegan
+	Scanning             bool   // existing versions are being marked
+	ScanBegan, ScanEnded time.Time
+	Oldest               time.Time // of the oldest unsent change; zero: there is none
+	Failure              string    // the key and the error of the first failed change
+	Trouble              string    // why nothing can be sent at present
+
+	row *ompb.ReplicationTarget
+}
+
+// Selects reports whether a rule selects a version, and returns the storage class of its copy. With anyTags, the tags
+// do not matter.
+func (t *Target) Selects(key string, tags map[string]string, anyTags bool) (class string, ok bool) {
+	rule := t.row.Rule(key, tags, anyTags)
+	return rule.GetStorageClass(), rule != nil
+}
+
+// ReplicationRule selects what is sent to a target. See ompb.ReplicationRule.
+type ReplicationRule struct {
+	Target                                                     uint64
+	Prefix, StorageClass                                       string
+	Tags                                                       map[string]string
+	Disabled, DeleteMarkers, Deletes, Existing, ReplicaChanges bool
+}
+
+// Unsent is a change that a target may lack. See ompb.Unsent.
+type Unsent struct {
+	Position         []byte
+	Key, VersionID   string
+	Written, Removed bool
+	Time, Date       time.Time
+	Error            string
+	Bytes            uint64 // that were sent, for FinishUnsent
+}
+
+// SetTarget registers a target of a bucket, or changes the address of the one with that id. With id 0, it changes the
+// one with the same URL and bucket, if there is one.
+func (c *Client) SetTarget(ctx context.Context, ref BucketRef, id uint64, a TargetAddress) (Target, error) {
+	resp, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeTargets{Ref: bucketRefTo(ref), Target: id,
+		Change: &ompb.ChangeTargets_Address{Address: &ompb.TargetAddress{Url: a.URL, Bucket: a.Bucket,
+			Region: a.Region, Path: a.Path, AccessKey: a.AccessKey, Secret: a.Secret, Versions: a.Versions}}}))
+	if err != nil {
+		return Target{}, err
+	}
+	return targetFrom(resp.GetTargets().GetTargets()[0]), nil
+}
+
+// RemoveTarget removes a target that no rule uses. What has not been sent to it is dropped.
+func (c *Client) RemoveTarget(ctx context.Context, ref BucketRef, id uint64) error {
+	_, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeTargets{Ref: bucketRefTo(ref), Target: id,
+		Change: &ompb.ChangeTargets_Remove{Remove: true}}))
+	return err
+}
+
+// ResyncTarget makes the sender compare all versions that the rules of a target select, and send what it lacks.
+func (c *Client) ResyncTarget(ctx context.Context, ref BucketRef, id uint64) error {
+	_, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeTargets{Ref: bucketRefTo(ref), Target: id,
+		Change: &ompb.ChangeTargets_Resync{Resync: true}}))
+	return err
+}
+
+// SetReplicationRules replaces the rules of a bucket, the one with the highest priority first, and their document.
+func (c *Client) SetReplicationRules(ctx context.Context, ref BucketRef, document []byte, rules []ReplicationRule,
+	expectedOwner string) error {
+	set := &ompb.ChangeTargets_Rules{Document: document}
+	for _, r := range rules {
+		set.Rules = append(set.Rules, &ompb.ReplicationRule{Target: r.Target, Disabled: r.Disabled, Prefix: r.Prefix,
+			Tags: r.Tags, DeleteMarkers: r.DeleteMarkers, Deletes: r.Deletes, Existing: r.Existing,
+			ReplicaChanges: r.ReplicaChanges, StorageClass: r.StorageClass})
+	}
+	_, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeTargets{Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner,
+		Change: &ompb.ChangeTargets_Rules_{Rules: set}}))
+	return err
+}
+
+// ListTargets returns the targets of a bucket. With the zero BucketRef, it returns all targets for which there is work.
+func (c *Client) ListTargets(ctx context.Context, ref BucketRef) ([]Target, error) {
+	op := &ompb.ListTargets{}
+	if ref != (BucketRef{}) {
+		op.Ref = bucketRefTo(ref)
+	}
+	resp, err := c.submit(ctx, ompb.New(op))
+	return mapSlice(resp.GetTargets().GetTargets(), targetFrom), err
+}
+
+// ListUnsent returns up to 1000 waiting or failed changes after a position, the oldest first. It also returns the
+// target as it is now, with its secret; its ID is 0 if it no longer exists.
+func (c *Client) ListUnsent(ctx context.Context, t *Target, failed bool, after []byte) (Target, []Unsent, error) {
+	resp, err := c.submit(ctx,
+		ompb.New(&ompb.ListUnsent{BucketId: t.SourceID, Target: t.ID, Failed: failed, After: after}))
+	rows := mapSlice(resp.GetUnsent().GetRows(), func(r *ompb.Unsent) Unsent {
+		return Unsent{Position: r.Position, Key: r.Key, VersionID: r.VersionId, Written: r.Written, Removed: r.Removed,
+			Time: fromNS(r.TimeNs), Date: fromNS(r.DateNs), Error: r.Error}
+	})
+	return targetFrom(resp.GetUnsent().GetTarget()), rows, err
+}
+
+// FinishUnsent removes up to 1000 changes, except for those with an Error, which become failed ones. It also moves a
+// scan on.
+func (c *Client) FinishUnsent(ctx context.Context, t *Target, done []Unsent) error {
+	const maxError = 200 // bytes
+	op := &ompb.FinishUnsent{BucketId: t.SourceID, Target: t.ID}
+	for _, u := range done {
+		op.Results = append(op.Results, &ompb.FinishUnsent_Result{Position: u.Position, Bytes: u.Bytes,
+			Error: strings.ToValidUTF8(u.Error[:min(len(u.Error), maxError)], "?")})
+	}
+	_, err := c.submitOnce(ctx, ompb.New(op))
+	return err
+}
+
+func targetFrom(t *ompb.ReplicationTarget) Target {
+	a := t.GetAddress()
+	return Target{
+		TargetAddress: TargetAddress{URL: a.GetUrl(), Bucket: a.GetBucket(), Region: a.GetRegion(), Path: a.GetPath(),
+			AccessKey: a.GetAccessKey(), Secret: a.GetSecret(), Versions: a.GetVersions()},
+		ID: t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
+		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
+		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
+		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
+		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
+	}
+}

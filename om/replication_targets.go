@@ -1,0 +1,100 @@
+package om
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// replicationLate is how old the oldest unsent change may be before the status warns.
+const replicationLate = 15 * time.Minute
+
+// sealedAs is the name under which the secret of a target is sealed. No user can have it, so no other row opens it.
+func sealedAs(a *ompb.TargetAddress) string { return a.Url + " " + a.AccessKey }
+
+// sealTarget returns a request in which the secret of a target is encrypted, in secure mode.
+func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
+	if req.GetChangeTargets().GetAddress() == nil {
+		return req
+	}
+	req = proto.CloneOf(req)
+	a := req.GetChangeTargets().GetAddress()
+	if a.SealedSecret = nil; s.cfg.Secure {
+		a.Secret, a.SealedSecret = "", s.secrets.Sealer.Seal(sealedAs(a), a.Secret)
+	}
+	return req
+}
+
+// completeTargets adds to the targets in a response what is not in the tables: the decrypted secret for the sender,
+// and what the sender has reported.
+func (s *Server) completeTargets(resp *ompb.Response) (err error) {
+	if all := resp.GetTargets().GetTargets(); len(all) > 0 {
+		reports := s.reportedJobs()
+		for _, t := range all {
+			t.Trouble = jobOf(t, reports).Report.Error
+		}
+	}
+	t := resp.GetUnsent().GetTarget()
+	switch a := t.GetAddress(); {
+	case !t.Enabled() || a.SealedSecret == nil:
+	case !s.cfg.Secure:
+		err = ozerr.New(ozerr.InvalidRequest, "the secret of the target was stored in secure mode: add the target again")
+	default:
+		a.Secret, err = s.secrets.Sealer.Open(sealedAs(a), a.SealedSecret)
+	}
+	return err
+}
+
+// jobOf returns what the sender to a target has reported.
+func jobOf(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus {
+	if i := slices.IndexFunc(reports, func(j *ompb.JobStatus) bool { return j.Job == t.Job() }); i >= 0 {
+		return reports[i]
+	}
+	return &ompb.JobStatus{Job: t.Job(), Report: &ompb.JobReport{}}
+}
+
+// withReplications replaces the reports of replications by what the tables say, which is also true while no gateway
+// works. Only the reason why nothing can be sent comes from the gateway.
+func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobStatus) {
+	resp, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.Response { // fails only if om ends
+		return state.Read(tx, ompb.New(&ompb.ListTargets{}))
+	})
+	for _, j := range reports {
+		if !strings.HasPrefix(j.Job, ompb.ReplicationJobs) {
+			all = append(all, j)
+		}
+	}
+	for _, t := range resp.GetTargets().GetTargets() {
+		if !t.Enabled() {
+			continue
+		}
+		j, age := jobOf(t, reports), int64(0)
+		if t.OldestNs != 0 {
+			age = max(time.Now().UnixNano()-t.OldestNs, 0)
+		}
+		j.Report = &ompb.JobReport{
+			Title: "Replication", Text: fmt.Sprintf("%s to %s/%s", t.SourceBucket, t.Address.Url, t.Address.Bucket),
+			AgeNs: &age, LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
+			Error: cmp.Or(j.Report.Error, t.Failure),
+		}
+		if t.Scan != nil || (t.OldestNs != 0 && t.OldestNs <= t.ScanEndedNs && t.Waiting > t.Failed) {
+			j.Report.AgeNs, j.Report.Text = nil, j.Report.Text+", with existing objects"
+		}
+		if t.Scan != nil && !j.Running { // only the sender moves a scan on
+			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
+		}
+		j.Late = age > int64(replicationLate)
+		all = append(all, j)
+	}
+	return all
+}

@@ -1,0 +1,227 @@
+package state
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// ReplicationLevel is the feature level from which buckets can be replicated, and version ids have two spellings.
+const ReplicationLevel = 5
+
+const (
+	replicationDocument = "replication" // a bucket without it has no rules
+	maxTargets          = 10            // of a bucket
+	maxRuleBytes        = 64 << 10      // of all its rules
+)
+
+// targets returns the row with the targets of a bucket. Change it only if putTargets follows.
+func (c *call) targets(bucket uint64) *ompb.ReplicationTargets {
+	if all := table.Targets.Get(c.tx, table.U64(bucket)); all != nil {
+		return all
+	}
+	return &ompb.ReplicationTargets{}
+}
+
+// putTargets stores the targets of a bucket, except for removed ones that have no rows left.
+func (c *call) putTargets(bucket uint64, all *ompb.ReplicationTargets) {
+	all.Targets = slices.DeleteFunc(all.Targets, func(t *ompb.ReplicationTarget) bool {
+		return t.Removed && t.Waiting == 0
+	})
+	if len(all.Targets) == 0 {
+		all = nil
+	}
+	table.Targets.Put(c.tx, table.U64(bucket), all)
+}
+
+// replicatedTo returns the targets of a bucket if it has rules. It reads nothing for other buckets.
+func (c *call) replicatedTo(b *ompb.BucketInfo) []*ompb.ReplicationTarget {
+	if b.Documents[replicationDocument] == 0 {
+		return nil
+	}
+	return c.targets(b.Id).Targets
+}
+
+// replicatesVersions reports whether a target gets the versions of b, and sorts them by date.
+func (c *call) replicatesVersions(b *ompb.BucketInfo) bool {
+	return slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
+		return t.Address.Versions && len(t.Rules) > 0
+	})
+}
+
+func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarget {
+	for _, t := range all.Targets {
+		if t.Id == id {
+			return t
+		}
+	}
+	return nil
+}
+
+func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
+	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
+	t, err := targetWithID(all, r.Target), checkCopied(b)
+	switch {
+	case err != nil:
+	case r.GetRules() != nil:
+		err = c.setRules(b, all, r.GetRules())
+	case r.GetAddress() != nil && r.Target == 0:
+		t, err = c.addTarget(b, all, r.GetAddress())
+	case t == nil || t.Removed:
+		err = ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", b.Name, r.Target)
+	case r.GetAddress() != nil:
+		err = c.setAddress(t, r.GetAddress())
+	case r.GetRemove() && len(t.Rules) == 0:
+		t.Removed, t.Address.Secret, t.Address.SealedSecret = true, "", nil
+	case r.GetRemove():
+		err = ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first", b.Name)
+	case r.GetResync() && t.Enabled():
+		c.scanFor(t, t.Rules...)
+	default:
+		err = ozerr.New(ozerr.InvalidRequest, "no enabled rule of bucket %s uses the target", b.Name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.putTargets(b.Id, all)
+	if t == nil {
+		return nil, nil
+	}
+	return targetsResponse([]*ompb.ReplicationTarget{withoutSecret(t)}), nil
+}
+
+// addTarget adds a target, or changes the one that has this URL and bucket.
+func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
+	a *ompb.TargetAddress) (*ompb.ReplicationTarget, error) {
+	id := c.index
+	for _, t := range all.Targets {
+		if !t.Removed && t.Address.Url == a.Url && t.Address.Bucket == a.Bucket {
+			return t, c.setAddress(t, a)
+		}
+		id = max(id, t.Id+1)
+	}
+	if len(all.Targets) >= maxTargets {
+		return nil, ozerr.New(ozerr.InvalidRequest, "a bucket can have at most %d targets", maxTargets)
+	}
+	t := &ompb.ReplicationTarget{BucketId: b.Id, Id: id, SourceVolume: b.Volume, SourceBucket: b.Name}
+	all.Targets = append(all.Targets, t)
+	return t, c.setAddress(t, a)
+}
+
+// setAddress changes the address of a target. What is known to have arrived at another address no longer counts.
+func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) error {
+	if len(t.Rules) > 0 || t.Waiting > 0 { // its rows depend on the kind of target
+		if t.Address.Versions && !a.Versions {
+			return ozerr.New(ozerr.InvalidRequest, "the target must be a Mini Ozone or MinIO with versioning, as it was")
+		}
+		a.Versions = t.Address.Versions
+	}
+	if a.Url != t.Address.GetUrl() || a.Bucket != t.Address.GetBucket() {
+		for _, r := range t.Rules {
+			c.beginRule(t, r)
+		}
+	}
+	t.Address = a
+	return checkShort(a.Url, a.Bucket, a.Region, a.Path, a.AccessKey, a.Secret, string(a.SealedSecret))
+}
+
+// setRules replaces the rules of all targets. If those of a target stay the same, so does its progress.
+func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *ompb.ChangeTargets_Rules) error {
+	if proto.Size(set)-len(set.Document) > maxRuleBytes || (len(set.Rules) == 0) != (len(set.Document) == 0) {
+		return ozerr.New(ozerr.InvalidArgument, "rules need a document, and can have %d bytes", maxRuleBytes)
+	}
+	byTarget := map[uint64][]*ompb.ReplicationRule{}
+	for _, r := range set.Rules {
+		t := targetWithID(all, r.Target)
+		if t == nil || t.Removed {
+			return ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", b.Name, r.Target)
+		} else if t.Address.Versions && b.Versioning != enabled {
+			return ozerr.New(ozerr.InvalidRequest, "the target gets versions: enable versioning on bucket %s", b.Name)
+		}
+		byTarget[t.Id] = append(byTarget[t.Id], r)
+	}
+	for _, t := range all.Targets {
+		c.replaceRules(t, byTarget[t.Id])
+	}
+	if err := c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument, Content: set.Document}); err != nil {
+		return err
+	}
+	c.putBucket(b)
+	return nil
+}
+
+func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.ReplicationRule) {
+	same := slices.EqualFunc(t.Rules, rules, func(old, r *ompb.ReplicationRule) bool {
+		r.Since, r.Scanning = old.Since, old.Scanning
+		return proto.Equal(old, r)
+	})
+	if t.Rules = rules; same {
+		return
+	}
+	t.Scan = nil
+	for _, r := range rules {
+		c.beginRule(t, r)
+	}
+}
+
+// beginRule makes a rule count from now on, and for existing versions if it says so.
+func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
+	if r.Since, r.Scanning = c.index, false; r.Existing && !r.Disabled {
+		c.scanFor(t, r)
+	}
+}
+
+// scanFor begins to mark the existing versions that these rules select.
+func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule) {
+	for _, r := range rules {
+		r.Since, r.Scanning = c.index, true
+	}
+	t.Scan, t.ScanBeganNs, t.ScanEndedNs, t.Sent, t.SentBytes = &ompb.ScanPosition{}, c.now(), 0, 0, 0
+}
+
+// removeTargets ends the replication of a bucket that is being deleted. What has not been sent is dropped.
+func (c *call) removeTargets(b *ompb.BucketInfo) {
+	all := c.targets(b.Id)
+	if len(all.Targets) == 0 {
+		return
+	}
+	for _, t := range all.Targets {
+		t.Removed, t.Rules, t.Scan, t.Address.Secret, t.Address.SealedSecret = true, nil, nil, "", nil
+	}
+	c.putTargets(b.Id, all)
+	_ = c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument}) // fails only for large ones
+}
+
+func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {
+	var prefix []byte
+	if r.Ref != nil {
+		b, err := c.sharedBucket(r.Ref, "")
+		if err != nil {
+			return nil, err
+		}
+		prefix = table.U64(b.Id)
+	}
+	var list []*ompb.ReplicationTarget
+	for _, all := range table.Targets.Scan(c.tx, prefix, nil) {
+		for _, t := range all.Targets {
+			if (r.Ref != nil && !t.Removed) || (r.Ref == nil && (t.Enabled() || t.Waiting > 0)) {
+				list = append(list, c.withBacklog(withoutSecret(t)))
+			}
+		}
+	}
+	return targetsResponse(list), nil
+}
+
+func withoutSecret(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
+	t = proto.CloneOf(t)
+	t.Address.Secret, t.Address.SealedSecret = "", nil
+	return t
+}
+
+func targetsResponse(list []*ompb.ReplicationTarget) *ompb.Response {
+	return &ompb.Response{Result: &ompb.Response_Targets{Targets: &ompb.ReplicationTargets{Targets: list}}}
+}

@@ -1,0 +1,129 @@
+package state
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	scanPage   = 500    // versions that one request looks at
+	scanBehind = 10_000 // a scan pauses while so many rows wait, so that new changes do not wait for all of it
+)
+
+// unsentRows returns the prefix of the waiting or the failed rows of a target in table.Unsent.
+func unsentRows(t *ompb.ReplicationTarget, failed bool) []byte {
+	if failed {
+		return slices.Concat(table.U64(t.BucketId), table.U64(t.Id), []byte{1})
+	}
+	return slices.Concat(table.U64(t.BucketId), table.U64(t.Id), []byte{0})
+}
+
+func unsentCountRow(t *ompb.ReplicationTarget, key, id string) []byte {
+	return append(table.AppendEscaped(append(table.U64(t.BucketId), table.U64(t.Id)...), key), id...)
+}
+
+// unsentCount returns how many rows a target has about a version, and how many of them have failed.
+func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, failed uint32) {
+	if t.Waiting == 0 {
+		return 0, 0
+	}
+	if raw, _ := table.UnsentCount.Get(c.tx, unsentCountRow(t, key, id)); len(raw) == 8 {
+		return binary.BigEndian.Uint32(raw), binary.BigEndian.Uint32(raw[4:])
+	}
+	return 0, 0
+}
+
+// countUnsent adds a row to the counts of its version and its target. With n = -1 it subtracts it.
+func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
+	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
+	if rows, t.Waiting = rows+uint32(n), t.Waiting+uint64(n); row.Error != "" {
+		failed, t.Failed = failed+uint32(n), t.Failed+uint64(n)
+	}
+	if name := unsentCountRow(t, row.Key, row.VersionId); rows == 0 {
+		table.UnsentCount.Delete(c.tx, name)
+	} else {
+		table.UnsentCount.Put(c.tx, name, binary.BigEndian.AppendUint64(nil, uint64(rows)<<32|uint64(failed)))
+	}
+}
+
+func (c *call) putUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent) {
+	table.Unsent.Put(c.tx, append(unsentRows(t, row.Error != ""), row.Position...), row)
+	c.countUnsent(t, row, 1)
+}
+
+// takeUnsent removes the row at a position and returns it, or nil.
+func (c *call) takeUnsent(t *ompb.ReplicationTarget, position []byte) *ompb.Unsent {
+	for _, failed := range []bool{false, true} {
+		name := append(unsentRows(t, failed), position...)
+		if row := table.Unsent.Get(c.tx, name); row != nil {
+			table.Unsent.Delete(c.tx, name)
+			c.countUnsent(t, row, -1)
+			return row
+		}
+	}
+	return nil
+}
+
+func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
+	if len(r.Results) > 1000 || slices.ContainsFunc(r.Results, func(x *ompb.FinishUnsent_Result) bool {
+		return len(x.GetPosition()) != positionSize || checkShort(x.Error) != nil
+	}) {
+		return nil, ozerr.New(ozerr.InvalidArgument, "at most 1000 results with a position and a short error are allowed")
+	}
+	all := c.targets(r.BucketId)
+	t := targetWithID(all, r.Target)
+	if t == nil {
+		return nil, nil
+	}
+	for _, result := range r.Results {
+		switch row := c.takeUnsent(t, result.Position); {
+		case row == nil:
+		case result.Error != "":
+			row.Error = result.Error
+			c.putUnsent(t, row)
+		default:
+			t.Sent, t.SentBytes = t.Sent+1, t.SentBytes+result.Bytes
+		}
+	}
+	if t.Scan != nil && t.Waiting-t.Failed < scanBehind {
+		c.markExisting(t)
+	}
+	c.putTargets(r.BucketId, all)
+	return nil, nil
+}
+
+func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
+	t, list := targetWithID(c.targets(r.BucketId), r.Target), &ompb.UnsentList{}
+	if list.Target = proto.CloneOf(t); t != nil {
+		list.Rows = c.firstUnsent(t, r.Failed, r.After[:min(len(r.After), positionSize)], page(r.Limit))
+	}
+	return &ompb.Response{Result: &ompb.Response_Unsent{Unsent: list}}, nil
+}
+
+// firstUnsent returns the first waiting or failed rows after a position.
+func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte, limit int) []*ompb.Unsent {
+	if (failed && t.Failed == 0) || (!failed && t.Waiting == t.Failed) { // saves a walk over removed rows
+		return nil
+	}
+	prefix := unsentRows(t, failed)
+	rows, _ := firstRows(table.Unsent.Scan(c.tx, prefix, slices.Concat(prefix, after, []byte{0})), limit)
+	return rows
+}
+
+// withBacklog adds the age of the oldest row and the first failure to t.
+func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
+	for _, row := range slices.Concat(c.firstUnsent(t, false, nil, 1), c.firstUnsent(t, true, nil, 1)) {
+		if t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs); row.Error != "" {
+			t.Failure = fmt.Sprintf("%.200q: %s", row.Key, row.Error)
+		}
+	}
+	return t
+}

@@ -1,0 +1,37 @@
+package ompb
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Rule returns the rule that selects a version with this key and these tags, or nil. With anyTags, the tags do not
+// matter: deletions have none.
+func (x *ReplicationTarget) Rule(key string, tags map[string]string, anyTags bool) *ReplicationRule {
+rules:
+	for _, r := range x.GetRules() {
+		for name, want := range r.Tags {
+			if value, ok := tags[name]; !anyTags && (!ok || value != want) {
+				continue rules
+			}
+		}
+		if !r.Disabled && strings.HasPrefix(key, r.Prefix) {
+			return r
+		}
+	}
+	return nil
+}
+
+// Enabled reports whether the target has a rule that is enabled.
+func (x *ReplicationTarget) Enabled() bool {
+	return slices.ContainsFunc(x.GetRules(), func(r *ReplicationRule) bool { return !r.Disabled })
+}
+
+// ReplicationJobs is the prefix of the names of the jobs that replicate.
+const ReplicationJobs = "replication "
+
+// Job returns the name of the job that sends to the target.
+func (x *ReplicationTarget) Job() string {
+	return fmt.Sprintf("%s%d of %s/%s", ReplicationJobs, x.GetId(), x.GetSourceVolume(), x.GetSourceBucket())
+}

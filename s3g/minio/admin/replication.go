@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+)
+
+// remoteTarget is a target of the replication of a bucket.
+type remoteTarget struct {
+	SourceBucket string `json:"sourcebucket"`
+	Endpoint     string `json:"endpoint"`
+	Credentials  struct {
+		AccessKey    string `json:"accessKey"`
+		SecretKey    string `json:"secretKey,omitempty"`
+		SessionToken string `json:"sessionToken,omitempty"`
+	} `json:"credentials"`
+	TargetBucket string `json:"targetbucket"`
+	Secure       bool   `json:"secure"`
+	Path         string `json:"path,omitempty"`
+	ARN          string `json:"arn,omitempty"`
+	Type         string `json:"type"`
+	Region       string `json:"region,omitempty"`
+	Bandwidth    int64  `json:"bandwidthlimit,omitempty"`
+	Sync         bool   `json:"replicationSync"`
+	NoProxy      bool   `json:"disableProxy"`
+	Online       bool   `json:"isOnline"`
+}
+
+// withTargets returns the parse function of an operation on the targets of the bucket in the URL.
+func withTargets(run func(c *call, ref client.BucketRef, all []client.Target) (any, error)) func(*call) (task, error) {
+	return func(c *call) (task, error) {
+		of, err := c.scope()
+		return func() (any, error) {
+			all, err := c.Store.ListTargets(c.ctx, of.Bucket)
+			if err != nil {
+				return nil, err
+			}
+			return run(c, of.Bucket, all)
+		}, err
+	}
+}
+
+func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) {
+	var in remoteTarget
+	if err := c.read(true, &in); err != nil {
+		return nil, err
+	}
+	if in.Type != "replication" || in.Sync || in.Bandwidth != 0 || in.Credentials.SessionToken != "" {
+		return nil, s3err.NotImplemented.With(
+			"Replication is asynchronous, has no limit of bandwidth, and needs a key without a session token.")
+	}
+	a := client.TargetAddress{URL: "http://" + in.Endpoint, Bucket: in.TargetBucket, Region: in.Region, Path: in.Path,
+		AccessKey: in.Credentials.AccessKey, Secret: in.Credentials.SecretKey}
+	if in.Secure {
+		a.URL = "https://" + in.Endpoint
+	}
+	var t client.Target
+	var err error
+	if c.Query.Get("update") == "true" {
+		t, err = replication.Find(all, in.ARN)
+	}
+	if err == nil {
+		t, err = replication.Register(c.ctx, c.Store, ref, t.ID, a)
+	}
+	return replication.ARN(t), err
+}
+
+func listTargets(_ *call, ref client.BucketRef, all []client.Target) (any, error) {
+	list := []remoteTarget{}
+	for _, t := range all {
+		scheme, host, _ := strings.Cut(t.URL, "://")
+		out := remoteTarget{SourceBucket: ref.Bucket, Endpoint: host, TargetBucket: t.Bucket, Secure: scheme == "https",
+			Path: t.Path, ARN: replication.ARN(t), Type: "replication", Region: t.Region, NoProxy: true,
+			Online: t.Trouble == ""}
+		out.Credentials.AccessKey = t.AccessKey
+		list = append(list, out)
+	}
+	return list, nil
+}
+
+func removeTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) {
+	t, err := replication.Find(all, c.Query.Get("arn"))
+	if err != nil {
+		return nil, err
+	}
+	return nil, c.Store.RemoveTarget(c.ctx, ref, t.ID)
+}
+
+// jsonLines is a response with one JSON document on each line.
+type jsonLines []byte
+
+// maxBacklog is the largest number of changes that a backlog shows.
+const maxBacklog = 100_000
+
+// backlog returns the operation that lists the changes that have failed, and with waiting also the others.
+func backlog(waiting bool) func(*call, client.BucketRef, []client.Target) (any, error) {
+	return func(c *call, ref client.BucketRef, all []client.Target) (any, error) {
+		var out bytes.Buffer
+		n, arn := 0, c.Query.Get("arn")
+		all = slices.DeleteFunc(all, func(t client.Target) bool { return arn != "" && arn != replication.ARN(t) })
+		for _, t := range all {
+			for row, err := range replication.Backlog(c.ctx, c.Store, t, waiting) {
+				if err != nil {
+					return nil, err
+				} else if !strings.HasPrefix(row.Key, c.Query.Get("prefix")) {
+					continue
+				} else if n++; n > maxBacklog {
+					return nil, s3err.InvalidRequest.Withf(
+						`More than %d changes wait: name a prefix, or use "ozone replicate backlog".`, maxBacklog)
+				}
+				state := "PENDING"
+				if row.Error != "" {
+					state = "FAILED"
+				}
+				_ = json.NewEncoder(&out).Encode(map[string]any{ // cannot fail
+					"bucket": ref.Bucket, "object": row.Key, "versionId": row.VersionID, "rStatus": state,
+					"lastModified": row.Time, "targets": map[string]any{replication.ARN(t): map[string]any{"rStatus": state}},
+				})
+			}
+		}
+		return jsonLines(out.Bytes()), nil
+	}
+}

@@ -1,0 +1,133 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+const (
+	attempts     = 3 // of a change while the target answers other requests
+	longestPause = 10 * time.Second
+	maxLarge     = 8       // bodies of more than smallBody that are sent at the same time; each needs buffers
+	smallBody    = 1 << 20 // bytes
+)
+
+// sender sends changes to one target, during one lease.
+type sender struct {
+	*Service
+	lease  context.Context
+	target atomic.Pointer[client.Target]
+	remote *s3client.Client // nil until om has told the secret
+	large  chan struct{}
+
+	probing  ticks.Mutex
+	answered time.Time // the target has answered a probe that began then; needs probing
+	missed   time.Time // when the last probe has failed; needs probing
+
+	omTrouble, targetTrouble trouble
+}
+
+// trouble is why nothing can be sent, if there is such a reason.
+type trouble struct{ text atomic.Pointer[string] }
+
+func (t *trouble) set(err error)  { t.text.Store(new(describe(err))) }
+func (t *trouble) String() string { return *cmp.Or(t.text.Load(), new("")) }
+
+func describe(err error) string {
+	if err == nil {
+		return ""
+	}
+	return s3client.Describe(err)
+}
+
+// report returns the report for om, which takes everything else from its tables.
+func (s *sender) report() client.JobReport {
+	return client.JobReport{Error: cmp.Or(s.omTrouble.String(), s.targetTrouble.String())}
+}
+
+// follow takes over the rules of a target, and connects to it the first time.
+func (s *sender) follow(t *client.Target) (err error) {
+	old := s.target.Load()
+	switch {
+	case t.ID == 0 || (s.remote != nil && (t.TargetAddress != old.TargetAddress || t.Enabled != old.Enabled)):
+		return errTargetChanged
+	case s.remote == nil:
+		s.large = make(chan struct{}, maxLarge)
+		s.remote, err = connect(t.TargetAddress, s.Transport)
+	}
+	s.target.Store(t)
+	return err
+}
+
+func (s *sender) disconnect() {
+	if s.remote != nil {
+		s.remote.Close()
+	}
+}
+
+// sendPatiently sends a change, and returns the number of bytes. It waits for as long as the target does not work at
+// all, so an error is one of this change.
+func (s *sender) sendPatiently(ctx context.Context, change client.Unsent) (int64, error) {
+	for tried := 1; ; {
+		began := time.Now()
+		sent, err := s.send(ctx, change)
+		if _, final := errors.AsType[refusal](err); err == nil || final || ctx.Err() != nil || s.lease.Err() != nil {
+			return sent, err
+		}
+		if s.awaitTarget(ctx, began, err) {
+			continue
+		}
+		status := s3client.Status(err)
+		refused := status == http.StatusNotImplemented ||
+			(status >= 300 && status < 500 && status != http.StatusTooManyRequests)
+		if refused || tried == attempts || !ticks.Sleep(ctx, time.Duration(tried*tried)*200*time.Millisecond) {
+			return 0, err
+		}
+		tried++
+	}
+}
+
+// awaitTarget returns when the target answers. It reports whether the target was away after a request began that
+// has just failed. All senders share the probes.
+func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) (wasAway bool) {
+	failed := time.Now()
+	if s.probing.LockContext(ctx) != nil {
+		return false
+	}
+	defer s.probing.Unlock()
+	for pause := 250 * time.Millisecond; !s.answered.After(failed); pause = min(2*pause, longestPause) {
+		asked := time.Now()
+		limited, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, err := s.request(limited, s3client.Request{Method: http.MethodHead})
+		if cancel(); err == nil {
+			s.answered = asked
+			s.targetTrouble.set(nil)
+			break
+		}
+		if s3client.Status(err) != 0 && s3client.Status(err) == s3client.Status(cause) {
+			err = cause // the response to HEAD has no explanation
+		}
+		s.missed = time.Now()
+		if s.targetTrouble.set(err); !ticks.Sleep(ctx, pause) {
+			return false
+		}
+	}
+	return !s.missed.Before(began)
+}
+
+// request sends a request to the bucket of the target, unless the lease has ended.
+func (s *sender) request(ctx context.Context, r s3client.Request) (http.Header, error) {
+	if err := s.lease.Err(); err != nil {
+		return nil, err
+	}
+	r.Bucket = s.target.Load().Bucket
+	return s.remote.Send(ctx, r)
+}

@@ -1,0 +1,150 @@
+package replication
+
+import (
+	"net/http"
+	"strings"
+
+	minio "github.com/minio/minio-go/v7/pkg/replication"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/s3g/access"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+)
+
+const maxDocument = 256 << 10 // bytes
+
+// Operations are the operations of S3, of MinIO and of the console on the replication of a bucket.
+type Operations struct {
+	Store  Store
+	Access *access.Control
+}
+
+// PutBucketReplication handles PUT ?replication.
+func (s Operations) PutBucketReplication(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	doc, err := request.ReadDocument(r, maxDocument)
+	if err != nil {
+		return err
+	}
+	if err := setRules(r.Context(), s.Store, r.BucketRef(), doc, r.ExpectedOwner(on)); err != nil {
+		return err
+	}
+	return request.WriteEmpty(w)
+}
+
+// DeleteBucketReplication handles DELETE ?replication. The targets stay registered.
+func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
+	b, err := s.Store.GetBucket(r.Context(), r.BucketRef(), "")
+	if err == nil && b.Documents[client.DocumentReplication] != 0 {
+		err = s.Store.SetReplicationRules(r.Context(), r.BucketRef(), nil, nil, b.Owner)
+	}
+	if err != nil {
+		return err
+	} else if strings.Contains(r.UserAgent(), "minio-go/") { // it takes AWS's 204 for an error
+		return request.WriteEmpty(w)
+	}
+	return request.WriteNoContent(w)
+}
+
+// GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here.
+func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
+	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
+	if err != nil {
+		return err
+	}
+	m := minio.Metrics{Stats: map[string]minio.TargetMetrics{}}
+	for _, t := range targets {
+		m.Stats[ARN(t)] = minio.TargetMetrics{ReplicatedCount: t.Sent, ReplicatedSize: t.SentBytes,
+			PendingCount: t.Waiting, FailedCount: t.Failed, Failed: failures(t.Failed)}
+		m.ReplicatedCount, m.ReplicatedSize = m.ReplicatedCount+int64(t.Sent), m.ReplicatedSize+t.SentBytes
+		m.PendingCount, m.FailedCount = m.PendingCount+t.Waiting, m.FailedCount+t.Failed
+	}
+	m.Errors, m.QStats.Curr.Count = failures(m.FailedCount), float64(m.PendingCount)
+	if r.Query.Get("replication-metrics") == "2" {
+		return request.WriteJSON(w, minio.MetricsV2{CurrentStats: m})
+	}
+	return request.WriteJSON(w, m)
+}
+
+// failures returns MinIO's counters for changes that fail again each minute.
+func failures(n uint64) minio.TimedErrStats {
+	all := minio.RStat{Count: float64(n)}
+	return minio.TimedErrStats{LastMinute: all, LastHour: all, Totals: all}
+}
+
+// Resync handles MinIO's PUT ?replication-reset, which begins a resync, and GET ?replication-reset-status.
+func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
+	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
+	if arn := r.Query.Get("arn"); err == nil && (arn != "" || r.Method == http.MethodPut) {
+		var t client.Target
+		t, err = Find(targets, arn)
+		targets = []client.Target{t}
+	}
+	if err == nil && r.Method == http.MethodPut {
+		err = s.Store.ResyncTarget(r.Context(), r.BucketRef(), targets[0].ID)
+		targets[0].Scanning = true
+	}
+	if err != nil {
+		return err
+	}
+	var out minio.ResyncTargetsInfo
+	for _, t := range targets {
+		state := "Completed"
+		switch behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded); {
+		case t.Scanning || (behind && t.Waiting > 0):
+			state = "Ongoing"
+		case t.ScanEnded.IsZero():
+			continue
+		case behind:
+			state = "Failed"
+		}
+		out.Targets = append(out.Targets, minio.ResyncTarget{Arn: ARN(t), ResetID: r.Query.Get("reset-id"),
+			StartTime: t.ScanBegan, EndTime: t.ScanEnded, ResyncStatus: state, Bucket: r.Bucket,
+			ReplicatedCount: int64(t.Sent), ReplicatedSize: int64(t.SentBytes), FailedCount: int64(t.Failed)})
+	}
+	return request.WriteJSON(w, out)
+}
+
+// ListTargets handles the console's GET ?ozone-targets.
+func (s Operations) ListTargets(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
+	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
+	if err != nil {
+		return err
+	}
+	list := []map[string]string{}
+	for _, t := range targets {
+		list = append(list, map[string]string{"ARN": ARN(t), "Name": t.URL + "/" + t.Bucket, "Summary": Summary(t)})
+	}
+	return request.WriteJSON(w, list)
+}
+
+// ChangeTargets handles the console's POST ?ozone-targets, which adds a target with a rule, or removes one.
+func (s Operations) ChangeTargets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	if err := s.Access.Allow(r, on, "s3:PutReplicationConfiguration", r.KeyRef()); err != nil {
+		return err
+	}
+	var in struct {
+		client.TargetAddress
+		RuleOptions
+		Remove string // an ARN
+	}
+	if err := request.ReadJSON(r, &in); err != nil {
+		return err
+	}
+	var t client.Target
+	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
+	switch {
+	case err != nil:
+	case in.Remove != "":
+		if t, err = Find(targets, in.Remove); err == nil {
+			err = Remove(r.Context(), s.Store, t)
+		}
+	default:
+		if t, err = Register(r.Context(), s.Store, r.BucketRef(), 0, in.TargetAddress); err == nil {
+			err = AddRule(r.Context(), s.Store, t, in.RuleOptions)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return request.WriteJSON(w, struct{}{})
+}

@@ -1,0 +1,219 @@
+package replication
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+const (
+	maxRequests = 64   // keys that are sent to one target at the same time
+	maxHeld     = 5000 // changes in memory, after which no more are fetched
+	page        = 1000 // changes in one request to om
+
+	busyPause  = 100 * time.Millisecond // between two questions to om
+	idlePause  = 500 * time.Millisecond
+	retryEvery = time.Minute // for failed changes
+)
+
+// queue fetches the changes of one target from om, has them sent, and reports the results. It lasts for one lease.
+//
+// Invariant: the changes of one key are sent one after the other, and each looks at the store only when it is its
+// turn. So the last request about a version reflects its last change, and a copy cannot overtake a deletion.
+type queue struct {
+	*sender
+	waiting, failed cursor
+	nextRetry       time.Time
+
+	workers sync.WaitGroup
+	slots   chan struct{}
+	mu      sync.Mutex
+	byKey   map[string][]client.Unsent // a key is in it while it has a goroutine
+	results []client.Unsent
+	done    []*cursor // where each result came from
+}
+
+// cursor is how far the waiting or the failed changes have been fetched.
+type cursor struct {
+	after []byte
+	held  int // fetched, and not yet reported as finished
+}
+
+// errTargetChanged ends a queue. The next one uses the new address, or drops the changes.
+var errTargetChanged = errors.New("the target has changed")
+
+// run works until ctx ends, or the target changes.
+func (q *queue) run(ctx context.Context) error {
+	q.lease, q.slots, q.byKey = ctx, make(chan struct{}, maxRequests), map[string][]client.Unsent{}
+	defer q.disconnect()
+	defer q.workers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for lastWork := time.Now(); ; {
+		more, err := q.step(ctx)
+		if errors.Is(err, errTargetChanged) {
+			return err
+		}
+		q.omTrouble.set(err)
+		pause := busyPause
+		switch {
+		case err != nil:
+			pause = idlePause
+		case more:
+			pause = 0
+		case q.waiting.held+q.failed.held > 0:
+			lastWork = time.Now()
+		case time.Since(lastWork) > retryEvery:
+			pause = idlePause
+		}
+		if !ticks.Sleep(ctx, pause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// step reports results and fetches changes. It returns true if there is more to do at once.
+func (q *queue) step(ctx context.Context) (more bool, err error) {
+	t := q.target.Load()
+	room := q.waiting.held < maxHeld
+	scan := t.Scanning && room && t.Waiting < maxHeld
+	if more, err = q.finish(ctx, scan); err != nil {
+		return false, err
+	}
+	after := q.waiting.after
+	if !room { // only ask whether the target has changed
+		after = bytes.Repeat([]byte{0xff}, len(after))
+	}
+	n, err := q.fetch(ctx, &q.waiting, after)
+	if err != nil {
+		return false, err
+	}
+	if t = q.target.Load(); n == 0 && q.waiting.held == 0 && t.Waiting > 0 { // om has gone back to an older state
+		q.waiting.after = nil
+	}
+	retried, err := q.retry(ctx)
+	return more || scan || n == page || retried == page, err
+}
+
+// retry fetches the failed changes again, a page at a time, so that they do not hold up the others.
+func (q *queue) retry(ctx context.Context) (n int, err error) {
+	if t := q.target.Load(); t.Failed == 0 {
+		q.nextRetry = time.Now().Add(retryEvery)
+		return 0, nil
+	} else if q.failed.held > 0 || (t.Enabled && time.Now().Before(q.nextRetry)) {
+		return 0, nil
+	}
+	if n, err = q.fetch(ctx, &q.failed, q.failed.after); err == nil && n < page {
+		q.failed.after, q.nextRetry = nil, time.Now().Add(retryEvery)
+	}
+	return n, err
+}
+
+// fetch gets the next changes from om and starts to send them. It returns their number.
+func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, error) {
+	t, rows, err := q.Store.ListUnsent(ctx, q.target.Load(), from == &q.failed, after)
+	if err != nil {
+		return 0, err
+	}
+	if err := q.follow(&t); err != nil {
+		return 0, err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, row := range rows {
+		from.after, from.held = row.Position, from.held+1
+		if _, started := q.byKey[row.Key]; !started {
+			q.workers.Go(func() { q.sendKey(ctx, row.Key) })
+		}
+		q.byKey[row.Key] = append(q.byKey[row.Key], row)
+	}
+	return len(rows), nil
+}
+
+// sendKey sends the changes of a key until it has no more.
+func (q *queue) sendKey(ctx context.Context, key string) {
+	for more := true; more; {
+		select {
+		case q.slots <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		rows := q.take(key)
+		sent, err := q.sendPatiently(ctx, merge(rows))
+		if <-q.slots; ctx.Err() != nil || q.lease.Err() != nil {
+			return
+		}
+		more = q.record(rows, sent, err)
+	}
+}
+
+// take removes and returns all changes of the version whose turn it is.
+func (q *queue) take(key string) (rows []client.Unsent) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	id := q.byKey[key][0].VersionID
+	q.byKey[key] = slices.DeleteFunc(q.byKey[key], func(row client.Unsent) bool {
+		if row.VersionID == id {
+			rows = append(rows, row)
+		}
+		return row.VersionID == id
+	})
+	return rows
+}
+
+// merge returns one change that stands for several of a version.
+func merge(rows []client.Unsent) client.Unsent {
+	all := rows[0]
+	for _, row := range rows[1:] {
+		all.Written, all.Removed = all.Written || row.Written, all.Removed || row.Removed
+		if !row.Date.IsZero() {
+			all.Date = row.Date
+		}
+	}
+	return all
+}
+
+// record keeps the result of some changes of a key for om, and reports whether the key has more.
+func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	rows[0].Bytes = uint64(sent)
+	for _, row := range rows {
+		from := &q.waiting
+		if row.Error != "" {
+			from = &q.failed
+		}
+		row.Error = describe(err)
+		q.results, q.done = append(q.results, row), append(q.done, from)
+	}
+	if more = len(q.byKey[rows[0].Key]) > 0; !more {
+		delete(q.byKey, rows[0].Key)
+	}
+	return more
+}
+
+// finish reports a page of results to om. With scan, it also does without any, because that moves the scan on.
+func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
+	q.mu.Lock()
+	results := q.results[:min(len(q.results), page)]
+	q.mu.Unlock()
+	if len(results) == 0 && !scan {
+		return false, nil
+	}
+	if err := q.Store.FinishUnsent(ctx, q.target.Load(), results); err != nil {
+		return false, err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, from := range q.done[:len(results)] {
+		from.held--
+	}
+	q.results, q.done = q.results[len(results):], q.done[len(results):]
+	return len(q.results) >= page, nil
+}

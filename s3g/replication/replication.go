@@ -1,0 +1,70 @@
+// Package replication sends the changes of buckets to other stores, and manages the rules and targets for that.
+// om records which changes each target lacks. DESIGN.md explains how both sites come to be equal.
+package replication
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
+)
+
+// findTargetsEvery is the interval at which a gateway asks for new targets.
+const findTargetsEvery = time.Second
+
+// Service sends changes to targets. Each gateway has one, and job leases give each target to one of them.
+type Service struct {
+	Store      storage.Store
+	Encryption *encryption.Service
+	Transport  http.RoundTripper // nil: the network
+	Log        zerolog.Logger
+}
+
+// Run works until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	running := map[string]context.CancelFunc{}
+	for range ticks.Every(ctx, findTargetsEvery) {
+		targets, err := s.Store.ListTargets(ctx, client.BucketRef{})
+		if err != nil { // the leases decide how long the work goes on
+			continue
+		}
+		wanted := map[string]context.CancelFunc{}
+		for _, t := range targets {
+			if wanted[t.Job] = running[t.Job]; wanted[t.Job] == nil {
+				work, stop := context.WithCancel(ctx)
+				wanted[t.Job] = stop
+				workers.Go(func() { s.serve(work, t) })
+			}
+			delete(running, t.Job)
+		}
+		for _, stop := range running {
+			stop()
+		}
+		running = wanted
+	}
+}
+
+// serve sends to a target whenever this gateway has the lease, until ctx ends.
+func (s *Service) serve(ctx context.Context, t client.Target) {
+	for {
+		q := &queue{sender: &sender{Service: s}}
+		q.target.Store(&t)
+		err := s.Store.RunWithLease(ctx, t.Job, q.report, q.run)
+		if errors.Is(err, client.ErrJobLeaseLost) {
+			s.Log.Info().Str("job", t.Job).Msg("replication pauses, because its lease could not be renewed")
+		}
+		if !ticks.Sleep(ctx, findTargetsEvery) {
+			return
+		}
+	}
+}

@@ -1,0 +1,300 @@
+package replication_test
+
+import (
+	"bytes"
+	"context"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
+)
+
+func openOzone(t testing.TB) *site { return ozone(t, ozonetest.Set("ozone.security.enabled", "false")) }
+
+// TestBothSitesEndEqual replicates existing and new objects of every kind, and then changes of them, while the first
+// response to each change is lost. A rename makes an older version the current one.
+func TestBothSitesEndEqual(t *testing.T) {
+	t.Parallel()
+	secure := func(t testing.TB) *site { return ozone(t) }
+	for name, c := range map[string]struct {
+		target                func(testing.TB) *site
+		source, copies, plain bool // the buckets have versioning; the target is no Mini Ozone or MinIO
+	}{
+		"versions to Mini Ozone":   {secure, true, true, false},
+		"versions to MinIO":        {realMinIO, true, true, false},
+		"objects to Mini Ozone":    {secure, false, true, false},
+		"objects to MinIO":         {realMinIO, false, false, false},
+		"objects to another store": {openOzone, true, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			to := c.target(t).create(c.copies)
+			from, l, versions := ozone(t).create(c.source), linkTo(to), c.source && !c.plain
+			l.set(func() { l.plain = c.plain })
+			from.write("old/", c.source)
+			if target := from.replicateTo(l.url); target.Versions != versions {
+				t.Fatalf("the target %s", replication.Gets(target))
+			}
+			l.set(func() { l.lost = map[string]bool{} })
+			from.write("new/", c.source)
+			from.settle(0)
+			wantEqual(from, to, versions)
+			from.change("old/", c.source)
+			from.settle(0)
+			wantEqual(from, to, versions)
+			if old, young := from.status("old/parts"), from.status("new/plain"); old != "COMPLETED" || young != "COMPLETED" {
+				t.Errorf("the statuses are %q and %q", old, young)
+			}
+		})
+	}
+}
+
+// TestVersionsFromBeforeVersioning: the null version keeps its name and its place.
+func TestVersionsFromBeforeVersioning(t *testing.T) {
+	t.Parallel()
+	for name, target := range map[string]func(testing.TB) *site{"Mini Ozone": openOzone, "MinIO": realMinIO} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			to := target(t).create(true)
+			from := ozone(t).create(false)
+			from.put("a", "null")
+			from.put("b", "null")
+			from.put("folder/", "")
+			check(t, from.s3.EnableVersioning(t.Context(), bucket))
+			from.put("a", "newer")
+			from.put("to rename", "older")
+			from.put("renamed", "newer")
+			check(t, from.store.Client().RenameObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "to rename"},
+				"renamed", client.RenameOptions{Replace: true}))
+			from.replicateTo(to.url)
+			from.settle(0)
+			wantEqual(from, to, true)
+			from.tag("a", "null", map[string]string{"a": "b"})
+			from.tag("renamed", from.versions("renamed")[1].VersionID, map[string]string{"a": "b"})
+			from.remove("b", "null")
+			from.settle(0)
+			wantEqual(from, to, true)
+			if err := from.s3.SuspendVersioning(t.Context(), bucket); minio.ToErrorResponse(err).Code != "InvalidBucketState" {
+				t.Errorf("suspend versioning: %v", err)
+			}
+		})
+	}
+}
+
+// TestTwoDirections: each site gets the changes of the other, also those of copies, and sends nothing back.
+func TestTwoDirections(t *testing.T) {
+	t.Parallel()
+	for name, versions := range map[string]bool{"versions": true, "objects": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := ozone(t).create(versions), ozone(t).create(versions)
+			a.replicateTo(b.url)
+			b.replicateTo(a.url)
+			a.settle(0)
+			b.settle(0)
+			a.write("", versions)
+			a.settle(0)
+			if back := b.target(); back.Sent+back.Waiting > 0 || b.status("plain") != "REPLICA" {
+				t.Fatalf("%d copies were sent back, and their status is %q", back.Sent+back.Waiting, b.status("plain"))
+			}
+			sent := a.target().Sent
+			b.change("", versions)
+			b.settle(0)
+			wantEqual(a, b, versions)
+			if forth := a.target(); forth.Sent+forth.Waiting != sent {
+				t.Errorf("%d changes of copies were sent back", forth.Sent+forth.Waiting-sent)
+			}
+		})
+	}
+}
+
+// TestImportThenReplicate: nothing is copied twice, and an id from one site works at the other.
+func TestImportThenReplicate(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(true), ozone(t)
+	id := from.put("key", "first")
+	from.put("key", "second")
+	from.remove("key", "")
+	check(t, s3import.Run(t.Context(), s3import.Options{Buckets: []string{bucket}, Threads: 2, Report: func(d s3import.Difference) { t.Log(d) },
+		From: s3import.Endpoint{URL: from.url, AccessKey: rootKey, SecretKey: rootSecret},
+		To:   s3import.Endpoint{URL: to.url, AccessKey: rootKey, SecretKey: rootSecret}}, new(s3import.Progress)))
+	from.replicateTo(to.url)
+	from.settle(0)
+	wantEqual(from, to, true)
+	if sent := from.target().SentBytes; sent > 0 {
+		t.Errorf("%d bytes were sent again", sent)
+	}
+	there := must(to.s3.StatObject(t.Context(), bucket, "key", minio.StatObjectOptions{VersionID: id}))(t)
+	if here := must(from.s3.StatObject(t.Context(), bucket, "key", minio.StatObjectOptions{VersionID: there.VersionID}))(t); here.VersionID != id {
+		t.Errorf("the id %s names the version %s, and not %s", there.VersionID, here.VersionID, id)
+	}
+}
+
+// TestOutage: while the target is away nothing fails, the status says why, and a restart loses nothing. The files of
+// the store do not contain the secret of the target.
+func TestOutage(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	from, to := ozone(t, ozonetest.DataDir(dir)).create(true), ozone(t).create(true)
+	l := linkTo(to)
+	from.replicateTo(l.url)
+	l.set(func() { l.down = true })
+	from.write("", true)
+	await(t, "the status names the target", func() bool {
+		jobs := must(from.store.Client().Status(t.Context()))(t).Jobs
+		return len(jobs) == 1 && jobs[0].Waiting > 0 && strings.Contains(jobs[0].Error, l.url)
+	})
+	if status := from.status("plain"); status != "PENDING" || from.target().Failed > 0 {
+		t.Errorf("%s; %s", status, replication.Summary(from.target()))
+	}
+	check(t, from.store.Close())
+	check(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() && bytes.Contains(must(os.ReadFile(path))(t), []byte(rootSecret)) {
+			t.Errorf("%s has the secret", path)
+		}
+		return err
+	}))
+	from = ozone(t, ozonetest.DataDir(dir))
+	await(t, "the target is missed again", func() bool { return from.target().Trouble != "" })
+	l.set(func() { l.down = false })
+	from.settle(0)
+	wantEqual(from, to, true)
+}
+
+// TestFailuresDelayNothingElse: what cannot be sent as it is has the status FAILED, and is not at the target.
+func TestFailuresDelayNothingElse(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(true), openOzone(t).create(true)
+	l := linkTo(to)
+	l.set(func() { l.drop = "X-Amz-Server-Side-Encryption" })
+	from.replicateTo(l.url)
+	sse := encrypt.NewSSE()
+	from.put("encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: sse})
+	from.put("encrypted parts", strings.Repeat("secret", 1e6), minio.PutObjectOptions{PartSize: 5 << 20, ServerSideEncryption: sse})
+	must(to.store.Client().SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(100))}))(t)
+	from.put("refused", strings.Repeat("large", 100))
+	from.put("works", "small")
+	from.settle(3)
+	for key, want := range map[string]string{"encrypted": "FAILED", "encrypted parts": "FAILED", "refused": "FAILED", "works": "COMPLETED"} {
+		if got := from.status(key); got != want || (len(to.versions(key)) > 0) != (want == "COMPLETED") {
+			t.Errorf("%s is %s, and the target has %v", key, got, to.versions(key))
+		}
+	}
+	status := must(from.store.Client().Status(t.Context()))(t)
+	if len(status.Problems) == 0 || status.Problems[0].Title != "Replication is incomplete" {
+		t.Errorf("the problems are %+v", status.Problems)
+	}
+	// A new address starts the sender again, which otherwise tries again after a minute.
+	must(to.store.Client().SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(0))}))(t)
+	must(replication.Register(t.Context(), from.store.Client(), client.S3Bucket(bucket), from.target().ID,
+		client.TargetAddress{URL: to.url, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}))(t)
+	await(t, "the failed changes are sent", func() bool { return from.target().Failed == 0 })
+	from.settle(0)
+	wantEqual(from, to, true)
+}
+
+func TestKeysThatMinIORefuses(t *testing.T) {
+	t.Parallel()
+	to := realMinIO(t).create(true)
+	from := ozone(t).create(true)
+	from.replicateTo(to.url)
+	ids := map[string]string{}
+	for _, key := range []string{"p//q", "/works", "works"} {
+		ids[key] = from.put(key, key)
+	}
+	from.settle(2)
+	if from.status("p//q") != "FAILED" || from.status("works") != "COMPLETED" || len(to.versions("")) != 1 {
+		t.Errorf("%s; the target has %v", replication.Summary(from.target()), to.contents(true))
+	}
+	from.remove("p//q", ids["p//q"])
+	from.remove("/works", ids["/works"])
+	from.settle(2) // the deletions do not fail too
+}
+
+// frozenGateway is the store of a gateway that freezes when it reads an object. When it thaws its lease has ended,
+// but no timer has told it yet.
+type frozenGateway struct {
+	storage.Store
+	freeze        sync.Once
+	frozen, thaw  chan struct{}
+	expired, sent atomic.Bool
+	ended         chan struct{}
+}
+
+type frozenLease struct {
+	context.Context
+	g *frozenGateway
+}
+
+func (l frozenLease) Err() error {
+	if l.g.expired.Load() {
+		return client.ErrJobLeaseLost
+	}
+	return l.Context.Err()
+}
+
+func (g *frozenGateway) RunWithLease(ctx context.Context, _ string, _ func() client.JobReport, work func(context.Context) error) error {
+	return work(frozenLease{ctx, g})
+}
+
+func (g *frozenGateway) ReadObject(ctx context.Context, o client.Object, off, n int64) client.Reader {
+	r := g.Store.ReadObject(ctx, o, off, n)
+	g.freeze.Do(func() {
+		_ = r.Ready()
+		close(g.frozen)
+		<-g.thaw
+		context.AfterFunc(ctx, func() { close(g.ended) }) // of the attempt
+	})
+	return r
+}
+
+func (g *frozenGateway) RoundTrip(r *http.Request) (*http.Response, error) {
+	g.sent.Store(g.sent.Load() || g.expired.Load())
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// TestLateCopyRevivesNothing freezes a gateway in the middle of a copy. The version is deleted, and another gateway
+// sends that.
+func TestLateCopyRevivesNothing(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(true), ozone(t).create(true)
+	l := linkTo(to)
+	from.replicateTo(l.url)
+	from.settle(0)
+	l.set(func() { l.down = true })
+	id := from.put("key", "content")
+
+	g := &frozenGateway{Store: from.store.Client(), frozen: make(chan struct{}), thaw: make(chan struct{}), ended: make(chan struct{})}
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go((func() {
+		(&replication.Service{Store: g, Encryption: encryption.New(encryption.MasterKeys{}, g, nil), Transport: g}).Run(ctx)
+	}))
+	<-g.frozen
+	g.expired.Store(true)
+	from.remove("key", id)
+	l.set(func() { l.down = false })
+	from.settle(0)
+	close(g.thaw)
+	<-g.ended
+	if left := to.versions(""); len(left) > 0 || g.sent.Load() {
+		t.Errorf("the target has %v; the gateway has sent a request without its lease: %v", left, g.sent.Load())
+	}
+}

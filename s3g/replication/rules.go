@@ -1,0 +1,167 @@
+package replication
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
+)
+
+// configuration is the document of PutBucketReplication. Role is stored, and has no meaning here.
+type configuration struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ReplicationConfiguration"`
+	Role    string   `xml:"Role"`
+	Rules   []rule   `xml:"Rule"`
+}
+
+type rule struct {
+	ID          string      `xml:"ID,omitempty"`
+	Priority    int         `xml:"Priority"`
+	Status      string      `xml:"Status"`
+	Prefix      *string     `xml:"Prefix"` // the first form of rules has no filter
+	Filter      *filter     `xml:"Filter"`
+	Markers     *toggle     `xml:"DeleteMarkerReplication"`
+	Deletes     *toggle     `xml:"DeleteReplication"` // MinIO's
+	Existing    *toggle     `xml:"ExistingObjectReplication"`
+	Selection   *selection  `xml:"SourceSelectionCriteria"`
+	Destination destination `xml:"Destination"`
+}
+
+// filter selects objects. mc sends all of its elements, also empty ones.
+type filter struct {
+	Prefix string       `xml:"Prefix"`
+	Tag    *tag         `xml:"Tag"`
+	And    *conjunction `xml:"And"`
+}
+
+type conjunction struct {
+	Prefix string `xml:"Prefix"`
+	Tags   []tag  `xml:"Tag"`
+}
+
+type tag struct {
+	Key   string `xml:"Key"`
+	Value string `xml:"Value"`
+}
+
+type selection struct {
+	ReplicaChanges *toggle `xml:"ReplicaModifications"`
+	Encrypted      *toggle `xml:"SseKmsEncryptedObjects"`
+}
+
+type destination struct {
+	Bucket       string `xml:"Bucket"`
+	StorageClass string `xml:"StorageClass,omitempty"`
+	// These are refused unless they are off.
+	Metrics *toggle   `xml:"Metrics"`
+	Time    *struct{} `xml:"ReplicationTime"`
+	Account *struct{} `xml:"Account"`
+	Owner   *struct{} `xml:"AccessControlTranslation"`
+	Key     *struct{} `xml:"EncryptionConfiguration"`
+}
+
+type toggle struct {
+	Status string `xml:"Status"`
+}
+
+const enabled, disabled = "Enabled", "Disabled"
+
+func (t *toggle) on() bool { return t != nil && t.Status == enabled }
+
+func toggleOf(on bool) *toggle {
+	if on {
+		return &toggle{enabled}
+	}
+	return &toggle{disabled}
+}
+
+// ARN returns the name of a target in rules, in MinIO's form.
+func ARN(t client.Target) string { return fmt.Sprintf("arn:minio:replication::%d:%s", t.ID, t.Bucket) }
+
+// Find returns the target that an ARN names: the one with this ARN, or for arn:aws:s3:::NAME the only one whose bucket
+// has this name.
+func Find(targets []client.Target, arn string) (client.Target, error) {
+	found := slices.DeleteFunc(slices.Clone(targets), func(t client.Target) bool {
+		return arn != ARN(t) && arn != "arn:aws:s3:::"+t.Bucket
+	})
+	if len(found) != 1 {
+		return client.Target{}, s3err.InvalidRequest.Withf("%d targets of the bucket have the name %.200q, and not one. "+
+			`An administrator registers and lists targets with "ozone replicate".`, len(found), arn)
+	}
+	return found[0], nil
+}
+
+// parseRules returns the rules in a document, the one with the highest priority first.
+func parseRules(doc []byte, targets []client.Target) (rules []client.ReplicationRule, err error) {
+	var c configuration
+	if err := s3xml.Unmarshal(doc, &c); err != nil {
+		return nil, err
+	} else if len(c.Rules) == 0 || len(c.Rules) > 1000 {
+		return nil, s3err.MalformedXML.With("A replication configuration has 1 to 1000 rules.")
+	}
+	slices.SortStableFunc(c.Rules, func(a, b rule) int { return cmp.Compare(b.Priority, a.Priority) })
+	for i, r := range c.Rules {
+		if r.ID != "" && slices.ContainsFunc(c.Rules[:i], func(other rule) bool { return other.ID == r.ID }) {
+			return nil, s3err.InvalidRequest.With("Rule Id must be unique.")
+		}
+		t, err := Find(targets, r.Destination.Bucket)
+		if err = cmp.Or(r.check(), err); err != nil {
+			return nil, err
+		}
+		rules = append(rules, r.forTarget(t.ID))
+	}
+	return rules, nil
+}
+
+func (r *rule) check() error {
+	d, s, f := r.Destination, cmp.Or(r.Selection, &selection{}), cmp.Or(r.Filter, &filter{})
+	for _, t := range []*toggle{{r.Status}, r.Markers, r.Deletes, r.Existing, s.ReplicaChanges, s.Encrypted, d.Metrics} {
+		if t != nil && t.Status != "" && t.Status != enabled && t.Status != disabled {
+			return s3err.MalformedXML.With("A Status must be Enabled or Disabled.")
+		}
+	}
+	and := cmp.Or(f.And, &conjunction{})
+	keys := map[string]bool{}
+	for _, t := range f.tags() {
+		keys[t.Key] = true
+	}
+	switch {
+	case r.Status == "" || (r.Prefix != nil && r.Filter != nil) || (f.Prefix != "" && and.Prefix != "") ||
+		len(keys) < len(f.tags()) || keys[""]:
+		return s3err.MalformedXML.With("A rule needs a Status, and can have one prefix and one value for each tag.")
+	case d.Metrics.on() || d.Time != nil || d.Account != nil || d.Owner != nil || d.Key != nil:
+		return s3err.NotImplemented.With("A Destination can only have a Bucket and a StorageClass.")
+	case s.Encrypted != nil && !s.Encrypted.on():
+		return s3err.NotImplemented.With("Objects with SSE-KMS are always replicated: leave the element out.")
+	case strings.Trim(d.StorageClass, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" || len(d.StorageClass) > 64:
+		return s3err.MalformedXML.With("The StorageClass is not valid.")
+	}
+	return nil
+}
+
+func (f *filter) tags() []tag {
+	all := slices.Clone(cmp.Or(f.And, &conjunction{}).Tags)
+	if f.Tag != nil && *f.Tag != (tag{}) {
+		all = append(all, *f.Tag)
+	}
+	return all
+}
+
+func (r *rule) forTarget(id uint64) client.ReplicationRule {
+	f := cmp.Or(r.Filter, &filter{Prefix: *cmp.Or(r.Prefix, new(""))})
+	out := client.ReplicationRule{
+		Target: id, Disabled: r.Status != enabled, Prefix: cmp.Or(f.Prefix, cmp.Or(f.And, &conjunction{}).Prefix),
+		StorageClass: r.Destination.StorageClass, Deletes: r.Deletes.on(), Existing: r.Existing.on(),
+		DeleteMarkers:  r.Markers.on() || (r.Filter == nil && r.Markers == nil), // as in AWS's first form
+		ReplicaChanges: r.Selection != nil && r.Selection.ReplicaChanges.on(), Tags: map[string]string{},
+	}
+	for _, t := range f.tags() {
+		out.Tags[t.Key] = t.Value
+	}
+	return out
+}

@@ -1,0 +1,231 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
+)
+
+// Store is the part of *client.Client with which targets are managed.
+type Store interface {
+	storage.Targets
+	GetBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) (client.Bucket, error)
+	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
+	GetUpload(ctx context.Context, ref client.UploadRef) (client.Upload, error)
+}
+
+const probeTimeout = 20 * time.Second
+
+// connect returns a client of a target. transport nil means the network.
+func connect(a client.TargetAddress, transport http.RoundTripper) (*s3client.Client, error) {
+	lookup, ok := map[string]minio.BucketLookupType{"on": minio.BucketLookupPath, "off": minio.BucketLookupDNS}[a.Path]
+	if !ok {
+		lookup = minio.BucketLookupAuto
+	}
+	c, err := s3client.New(s3client.Endpoint{URL: a.URL, AccessKey: a.AccessKey, SecretKey: a.Secret, Region: a.Region,
+		Transport: transport}, lookup, maxRequests)
+	if err == nil { // an administrator has chosen this address, and no other
+		c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	return c, err
+}
+
+// Register tries a target, finds out whether it can get versions, and stores it. For id, see client.SetTarget.
+func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
+	a client.TargetAddress) (client.Target, error) {
+	source, err := store.GetBucket(ctx, ref, "")
+	if err != nil {
+		return client.Target{}, err
+	}
+	c, err := connect(a, nil)
+	if err != nil {
+		return client.Target{}, err
+	}
+	defer c.Close()
+	a.URL, a.Versions = c.URL, false
+	limited, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if err := examine(limited, store, c, source, &a); err != nil {
+		return client.Target{}, ozerr.New(ozerr.InvalidRequest, "%s/%s cannot be a target: %s", a.URL, a.Bucket,
+			s3client.Describe(err))
+	}
+	return store.SetTarget(ctx, ref, id, a)
+}
+
+// examine completes an address. It begins and aborts an upload, which shows that the key may write.
+func examine(ctx context.Context, store Store, c *s3client.Client, source client.Bucket,
+	a *client.TargetAddress) (err error) {
+	if a.Region == "" {
+		if a.Region, err = c.Core.GetBucketLocation(ctx, a.Bucket); err != nil {
+			return err
+		}
+	}
+	key := "replication-test-" + rand.Text()
+	upload, err := c.Core.NewMultipartUpload(ctx, a.Bucket, key, minio.PutObjectOptions{})
+	if err != nil {
+		return err
+	}
+	here := client.KeyRef{BucketRef: client.BucketRef{Volume: source.Volume, Bucket: source.Name}, Key: key}
+	_, notHere := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
+	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
+		return err
+	} else if notHere == nil {
+		return errors.New("it is the bucket itself")
+	}
+	h, err := c.Send(ctx, s3client.Request{Method: http.MethodHead, Bucket: a.Bucket, Key: key, Header: notProxied()})
+	if s3client.Status(err) != http.StatusNotFound {
+		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
+	}
+	// Only stores that take MinIO's copies of versions name errors in this header. Proxies leave it alone.
+	if source.Versioning != enabled || h.Get("X-Minio-Error-Code") == "" {
+		return nil
+	}
+	versioning, err := c.Core.GetBucketVersioning(ctx, a.Bucket)
+	a.Versions = versioning.Enabled()
+	return err
+}
+
+// RuleOptions describe the rule that AddRule adds. It also covers existing objects.
+type RuleOptions struct {
+	Prefix        string
+	KeepsDeleted  bool // no deletions are sent
+	KeepsVersions bool // deletions of versions are not sent, but those of keys are
+}
+
+// AddRule gives a target a rule. It replaces a rule of this target with the same prefix and no tags.
+func AddRule(ctx context.Context, store Store, t client.Target, o RuleOptions) error {
+	return editRules(ctx, store, t, func(rules []rule, ofTarget func(rule) bool) []rule {
+		rules = slices.DeleteFunc(rules, func(r rule) bool {
+			old := r.forTarget(t.ID)
+			return ofTarget(r) && old.Prefix == o.Prefix && len(old.Tags) == 0
+		})
+		r := rule{
+			ID: rand.Text(), Status: enabled, Filter: &filter{Prefix: o.Prefix}, Destination: destination{Bucket: ARN(t)},
+			Markers: toggleOf(!o.KeepsDeleted), Deletes: toggleOf(!o.KeepsDeleted && !o.KeepsVersions),
+			Existing: toggleOf(true), Selection: &selection{ReplicaChanges: toggleOf(true)},
+		}
+		for _, other := range rules {
+			r.Priority = max(r.Priority, other.Priority+1)
+		}
+		return append(rules, r)
+	})
+}
+
+// Remove removes a target with its rules.
+func Remove(ctx context.Context, store Store, t client.Target) error {
+	err := editRules(ctx, store, t, slices.DeleteFunc)
+	if err != nil {
+		return err
+	}
+	return store.RemoveTarget(ctx, t.Source, t.ID)
+}
+
+// editRules changes the document with the rules of the bucket of a target.
+func editRules(ctx context.Context, store Store, t client.Target,
+	edit func(rules []rule, ofTarget func(rule) bool) []rule) error {
+	var c configuration
+	doc, err := store.GetBucketDocument(ctx, t.Source, client.DocumentReplication, "")
+	if err == nil {
+		err = s3xml.Unmarshal(doc.Content, &c)
+	} else if errors.Is(err, ozerr.DocumentNotFound) {
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	targets, err := store.ListTargets(ctx, t.Source)
+	if err != nil {
+		return err
+	}
+	// A name in AWS's form has become ambiguous if a younger target has a bucket with the same name.
+	for i, r := range c.Rules {
+		if at := slices.IndexFunc(targets, func(t client.Target) bool {
+			return r.Destination.Bucket == "arn:aws:s3:::"+t.Bucket
+		}); at >= 0 {
+			c.Rules[i].Destination.Bucket = ARN(targets[at])
+		}
+	}
+	if c.Rules = edit(c.Rules, func(r rule) bool { return r.Destination.Bucket == ARN(t) }); len(c.Rules) == 0 {
+		return store.SetReplicationRules(ctx, t.Source, nil, nil, "")
+	}
+	content, err := xml.Marshal(c)
+	return cmp.Or(err, setRules(ctx, store, t.Source, content, ""))
+}
+
+// setRules replaces the rules of a bucket by those in a document.
+func setRules(ctx context.Context, store Store, ref client.BucketRef, doc []byte, expectedOwner string) error {
+	targets, err := store.ListTargets(ctx, ref)
+	if err != nil {
+		return err
+	}
+	rules, err := parseRules(doc, targets)
+	if err != nil {
+		return err
+	}
+	return store.SetReplicationRules(ctx, ref, doc, rules, expectedOwner)
+}
+
+// Summary says in one line what a target gets, and how far it is.
+func Summary(t client.Target) string {
+	state := "up to date"
+	switch {
+	case !t.Enabled:
+		return "no rule uses it"
+	case t.Scanning:
+		state = fmt.Sprintf("copying existing objects, %d changes waiting", t.Waiting)
+	case !t.Oldest.IsZero():
+		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
+	}
+	if t.Failed > 0 {
+		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)
+	}
+	if t.Trouble != "" {
+		state += "; " + t.Trouble
+	}
+	return Gets(t) + "; " + state
+}
+
+// Gets says which of the two kinds a target is.
+func Gets(t client.Target) string {
+	if t.Versions {
+		return "gets all versions"
+	}
+	return "gets the current objects"
+}
+
+// Backlog returns the changes that have failed at a target, and with waiting also those that wait. An error is the
+// last element.
+func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) iter.Seq2[client.Unsent, error] {
+	return func(yield func(client.Unsent, error) bool) {
+		for failed, after := true, []byte(nil); failed || waiting; {
+			_, rows, err := store.ListUnsent(ctx, &t, failed, after)
+			if err != nil {
+				yield(client.Unsent{}, err)
+				return
+			}
+			for _, row := range rows {
+				if after = row.Position; !yield(row, nil) {
+					return
+				}
+			}
+			if len(rows) < page {
+				failed, waiting, after = false, waiting && failed, nil
+			}
+		}
+	}
+}
