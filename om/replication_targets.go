@@ -48,7 +48,7 @@ func (s *Server) completeTargets(resp *ompb.Response) (err error) {
 	switch a := t.GetAddress(); {
 	case !t.Enabled() || a.SealedSecret == nil:
 	case !s.cfg.Secure:
-		err = ozerr.New(ozerr.InvalidRequest, "the secret of the target was stored in secure mode: add the target again")
+		err = ozerr.New(ozerr.InvalidRequest, "the secret of the target is from secure mode: add the target again")
 	default:
 		a.Secret, err = s.secrets.Sealer.Open(sealedAs(a), a.SealedSecret)
 	}

@@ -562,7 +562,7 @@ func TestAbsentConfigurations(t *testing.T) {
 		{"GET", "/absent?replication", 404, "NoSuchBucket"},
 		{"DELETE", "/absent?replication", 404, "NoSuchBucket"},
 		{"GET", "/bucket?replication", 404, "ReplicationConfigurationNotFoundError"},
-		{"PUT", "/bucket?replication", 501, "NotImplemented"},
+		{"PUT", "/bucket?replication", 400, "MalformedXML"},
 		{"DELETE", "/bucket?replication", 204, ""},
 	} {
 		status, _, body := ask(t, tc.method, url+tc.path, "")

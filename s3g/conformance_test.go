@@ -84,7 +84,7 @@ func lines(names []string) string {
 
 // withoutConfiguration are the operations for configurations that no bucket can have.
 var withoutConfiguration = []string{
-	"DeleteBucketReplication", "GetBucketAccelerateConfiguration", "GetBucketReplication", "GetBucketRequestPayment",
+	"GetBucketAccelerateConfiguration", "GetBucketRequestPayment",
 }
 
 // operations returns the implemented operations of AWS, those for which every bucket has the same empty

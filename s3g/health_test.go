@@ -26,6 +26,10 @@ func (s *switchedStore) ListBuckets(ctx context.Context, o client.ListBucketsOpt
 	return nil, false, nil
 }
 
+func (s *switchedStore) ListTargets(context.Context, client.BucketRef) ([]client.Target, error) {
+	return nil, nil
+}
+
 func TestHealthOnS3Port(t *testing.T) {
 	store := &switchedStore{}
 	store.down.Store(true)

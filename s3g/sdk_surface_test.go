@@ -21,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/notification"
 	"github.com/minio/minio-go/v7/pkg/sse"
 
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
@@ -82,6 +83,7 @@ var IgnoredHeaders = map[string]string{
 
 // documents are the structs into which the implemented operations parse their requests.
 var documents = map[string]any{
+	"PutBucketReplication":    replication.Configuration{},
 	"CompleteMultipartUpload": s3xml.CompleteMultipartUpload{}, "CreateBucket": s3xml.CreateBucketConfiguration{},
 	"DeleteObjects": s3xml.Delete{}, "PutBucketAcl": s3xml.AccessControlPolicy{}, "PutBucketCors": s3xml.CORSConfiguration{},
 	"PutBucketEncryption": s3xml.ServerSideEncryptionConfiguration{}, "PutBucketLifecycleConfiguration": s3xml.LifecycleConfiguration{},

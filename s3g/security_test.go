@@ -246,7 +246,7 @@ func want(row s3g.Route, s signing, c credential) []string {
 		expected = c.query
 	}
 	switch {
-	case (expected == "" || c.name == "user with a Deny") && slices.Contains([]string{"GetClusterStatus", "ChangeDisks", "ExplainAccess", "SetBucketQuota", "SetBucketHistory", "CreateSnapshot", "DeleteSnapshot", "SetReplicationConfig"}, row.Op): // only for administrators; the Deny is about actions of S3
+	case (expected == "" || c.name == "user with a Deny") && slices.Contains([]string{"GetClusterStatus", "ChangeDisks", "ListBucketTargets", "ChangeBucketTargets", "ExplainAccess", "SetBucketQuota", "SetBucketHistory", "CreateSnapshot", "DeleteSnapshot", "SetReplicationConfig"}, row.Op): // only for administrators; the Deny is about actions of S3
 		return []string{"200 ", "403 AccessDenied", "400 InvalidRequest"}
 	case expected == "":
 		return nil

@@ -75,7 +75,8 @@ OZONE_TARGET_SECRET_KEY.
 			if err == nil && !noRule {
 				err = replication.AddRule(ctx, c, t, o)
 			}
-			return s.Done(err, "%s/%s is the target %s. It %s.", t.URL, t.Bucket, replication.ARN(t), replication.Gets(t))
+			return s.Done(err, "%s/%s is the target %s. It %s.", t.URL, t.Bucket, replication.ARN(t),
+				replication.Gets(t))
 		}),
 	}
 	f := cmd.Flags()

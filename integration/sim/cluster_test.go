@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -29,6 +30,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/s3g"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
 var showLogs = flag.Bool("sim.log", false, "print the logs of the servers")
@@ -57,6 +60,7 @@ type cluster struct {
 	adminKey      []byte            // nil: open mode
 	changeOM      func(*om.Config)  // nil: none
 	changeGateway func(*s3g.Config) // likewise
+	replicates    bool              // gateways that start send changes to targets
 
 	dirs    map[string]string // of the oms
 	disks   map[string]*disk  // of the datanodes
@@ -216,8 +220,18 @@ func (c *cluster) startGateway(name string, p *process) {
 	server := &http.Server{Handler: handler}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) }) // always ErrServerClosed
+	ctx, cancel := context.WithCancel(context.Background())
+	transport := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return p.network.Dial(ctx, address)
+	}, ResponseHeaderTimeout: 2 * time.Minute}
+	if c.replicates {
+		sender := &replication.Service{Store: store, Encryption: encryption.New(cfg.MasterKeys, store, nil), Transport: transport}
+		serving.Go(func() { sender.Run(ctx) })
+	}
 	p.parts = append(p.parts, store.Close, func() error {
+		defer transport.CloseIdleConnections()
 		defer serving.Wait()
+		cancel()
 		return server.Shutdown(context.Background())
 	})
 }

@@ -116,7 +116,7 @@ func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) error {
 	if len(t.Rules) > 0 || t.Waiting > 0 { // its rows depend on the kind of target
 		if t.Address.Versions && !a.Versions {
-			return ozerr.New(ozerr.InvalidRequest, "the target must be a Mini Ozone or MinIO with versioning, as it was")
+			return ozerr.New(ozerr.InvalidRequest, "the target must remain a Mini Ozone or MinIO with versioning")
 		}
 		a.Versions = t.Address.Versions
 	}

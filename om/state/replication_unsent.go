@@ -76,7 +76,7 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 	if len(r.Results) > 1000 || slices.ContainsFunc(r.Results, func(x *ompb.FinishUnsent_Result) bool {
 		return len(x.GetPosition()) != positionSize || checkShort(x.Error) != nil
 	}) {
-		return nil, ozerr.New(ozerr.InvalidArgument, "at most 1000 results with a position and a short error are allowed")
+		return nil, ozerr.New(ozerr.InvalidArgument, "want up to 1000 results with a position and a short error")
 	}
 	all := c.targets(r.BucketId)
 	t := targetWithID(all, r.Target)

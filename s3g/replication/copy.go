@@ -75,8 +75,8 @@ func (v *version) copyWhole(ctx context.Context, h http.Header) error {
 	if !v.Imported { // the ETag of another store need not be an MD5
 		v.addMD5(h, v.ETag)
 	}
-	if i := slices.IndexFunc(v.Checksums, func(c client.Checksum) bool { return c.Type == request.FullObject }); i >= 0 &&
-		v.id != "" {
+	ofWhole := func(c client.Checksum) bool { return c.Type == request.FullObject }
+	if i := slices.IndexFunc(v.Checksums, ofWhole); i >= 0 && v.id != "" {
 		h.Set("X-Amz-Checksum-"+v.Checksums[i].Algorithm, v.Checksums[i].Value)
 	}
 	there, err := v.put(ctx, v.query(), h, 0, v.Size)
@@ -119,7 +119,8 @@ func (v *version) beginUpload(ctx context.Context, query url.Values, h http.Head
 
 // abort ends an upload. If that fails, the target removes it later.
 func (v *version) abort(ctx context.Context, u upload) {
-	_, _ = v.request(ctx, s3client.Request{Method: http.MethodDelete, Key: v.key, Query: url.Values{"uploadId": {u.ID}}})
+	_, _ = v.request(ctx,
+		s3client.Request{Method: http.MethodDelete, Key: v.key, Query: url.Values{"uploadId": {u.ID}}})
 }
 
 func (v *version) copyParts(ctx context.Context, h http.Header) error {

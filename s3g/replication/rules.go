@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// configuration is the document of PutBucketReplication. Role is stored, and has no meaning here.
-type configuration struct {
+// Configuration is the document of PutBucketReplication. Role is stored, and has no meaning here.
+type Configuration struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ReplicationConfiguration"`
 	Role    string   `xml:"Role"`
 	Rules   []rule   `xml:"Rule"`
@@ -58,11 +58,16 @@ type destination struct {
 	Bucket       string `xml:"Bucket"`
 	StorageClass string `xml:"StorageClass,omitempty"`
 	// These are refused unless they are off.
-	Metrics *toggle   `xml:"Metrics"`
+	Metrics *metrics  `xml:"Metrics"`
 	Time    *struct{} `xml:"ReplicationTime"`
 	Account *struct{} `xml:"Account"`
 	Owner   *struct{} `xml:"AccessControlTranslation"`
 	Key     *struct{} `xml:"EncryptionConfiguration"`
+}
+
+type metrics struct {
+	Status    string    `xml:"Status"`
+	Threshold *struct{} `xml:"EventThreshold"`
 }
 
 type toggle struct {
@@ -90,15 +95,16 @@ func Find(targets []client.Target, arn string) (client.Target, error) {
 		return arn != ARN(t) && arn != "arn:aws:s3:::"+t.Bucket
 	})
 	if len(found) != 1 {
-		return client.Target{}, s3err.InvalidRequest.Withf("%d targets of the bucket have the name %.200q, and not one. "+
-			`An administrator registers and lists targets with "ozone replicate".`, len(found), arn)
+		return client.Target{}, s3err.InvalidRequest.Withf(
+			"%d targets of the bucket have the name %.200q, and not one. "+
+				`An administrator registers and lists targets with "ozone replicate".`, len(found), arn)
 	}
 	return found[0], nil
 }
 
 // parseRules returns the rules in a document, the one with the highest priority first.
 func parseRules(doc []byte, targets []client.Target) (rules []client.ReplicationRule, err error) {
-	var c configuration
+	var c Configuration
 	if err := s3xml.Unmarshal(doc, &c); err != nil {
 		return nil, err
 	} else if len(c.Rules) == 0 || len(c.Rules) > 1000 {
@@ -120,7 +126,8 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 
 func (r *rule) check() error {
 	d, s, f := r.Destination, cmp.Or(r.Selection, &selection{}), cmp.Or(r.Filter, &filter{})
-	for _, t := range []*toggle{{r.Status}, r.Markers, r.Deletes, r.Existing, s.ReplicaChanges, s.Encrypted, d.Metrics} {
+	toggles := []*toggle{{r.Status}, r.Markers, r.Deletes, r.Existing, s.ReplicaChanges, s.Encrypted}
+	for _, t := range toggles {
 		if t != nil && t.Status != "" && t.Status != enabled && t.Status != disabled {
 			return s3err.MalformedXML.With("A Status must be Enabled or Disabled.")
 		}
@@ -134,7 +141,8 @@ func (r *rule) check() error {
 	case r.Status == "" || (r.Prefix != nil && r.Filter != nil) || (f.Prefix != "" && and.Prefix != "") ||
 		len(keys) < len(f.tags()) || keys[""]:
 		return s3err.MalformedXML.With("A rule needs a Status, and can have one prefix and one value for each tag.")
-	case d.Metrics.on() || d.Time != nil || d.Account != nil || d.Owner != nil || d.Key != nil:
+	case (d.Metrics != nil && d.Metrics.Status != disabled) ||
+		d.Time != nil || d.Account != nil || d.Owner != nil || d.Key != nil:
 		return s3err.NotImplemented.With("A Destination can only have a Bucket and a StorageClass.")
 	case s.Encrypted != nil && !s.Encrypted.on():
 		return s3err.NotImplemented.With("Objects with SSE-KMS are always replicated: leave the element out.")

@@ -43,7 +43,8 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	if _, selected := t.Selects(change.Key, nil, true); !selected { // the rules have changed
 		return 0, nil
 	}
-	o, err := s.Store.GetObject(ctx, client.KeyRef{BucketRef: t.Source, Key: change.Key, VersionID: change.VersionID}, "")
+	ref := client.KeyRef{BucketRef: t.Source, Key: change.Key, VersionID: change.VersionID}
+	o, err := s.Store.GetObject(ctx, ref, "")
 	absent := storage.Absent(err) && !(o.DeleteMarker && t.Versions)
 	if errors.Is(err, ozerr.BucketNotFound) || (o.Bucket.ID != 0 && o.Bucket.ID != t.SourceID) {
 		return 0, nil // the bucket was deleted, and its changes are dropped

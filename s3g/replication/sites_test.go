@@ -38,7 +38,8 @@ type site struct {
 	ctx   context.Context
 	url   string
 	s3    *minio.Core
-	store *ozonetest.Cluster // nil: MinIO
+	store *ozonetest.Cluster // nil: another process
+	pid   int
 }
 
 func must[T any](v T, err error) func(testing.TB) T {
@@ -81,16 +82,20 @@ func ozone(t testing.TB, options ...ozonetest.Option) *site {
 }
 
 // realMinIO starts MinIO, and skips the test if it is not installed.
-func realMinIO(t testing.TB) *site {
+func realMinIO(t testing.TB) *site { return serverProcess(t, minioProgram(t, "minio")) }
+
+// serverProcess starts MinIO or ozone, which take the same arguments.
+func serverProcess(t testing.TB, program string) *site {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	check(t, l.Close())
-	cmd := exec.CommandContext(t.Context(), minioProgram(t, "minio"), "server", "--quiet", "--address", l.Addr().String(), t.TempDir())
+	cmd := exec.CommandContext(t.Context(), program, "server", "--quiet", "--address", l.Addr().String(), t.TempDir())
 	cmd.Env = append(os.Environ(), "MINIO_ROOT_USER="+rootKey, "MINIO_ROOT_PASSWORD="+rootSecret, "MINIO_BROWSER=off",
 		"MINIO_UPDATE=off", "MINIO_KMS_SECRET_KEY=key:"+strings.Repeat("A", 43)+"=", "HOME="+t.TempDir())
 	check(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	s := siteAt(t, "http://"+l.Addr().String(), rootKey, rootSecret)
-	await(t, "MinIO runs", func() bool { _, err := s.s3.ListBuckets(s.ctx); return err == nil })
+	s.pid = cmd.Process.Pid
+	await(t, "the server runs", func() bool { _, err := s.s3.ListBuckets(s.ctx); return err == nil })
 	return s
 }
 

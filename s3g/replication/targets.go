@@ -115,8 +115,9 @@ func AddRule(ctx context.Context, store Store, t client.Target, o RuleOptions) e
 			return ofTarget(r) && old.Prefix == o.Prefix && len(old.Tags) == 0
 		})
 		r := rule{
-			ID: rand.Text(), Status: enabled, Filter: &filter{Prefix: o.Prefix}, Destination: destination{Bucket: ARN(t)},
-			Markers: toggleOf(!o.KeepsDeleted), Deletes: toggleOf(!o.KeepsDeleted && !o.KeepsVersions),
+			ID: rand.Text(), Status: enabled, Filter: &filter{Prefix: o.Prefix},
+			Destination: destination{Bucket: ARN(t)},
+			Markers:     toggleOf(!o.KeepsDeleted), Deletes: toggleOf(!o.KeepsDeleted && !o.KeepsVersions),
 			Existing: toggleOf(true), Selection: &selection{ReplicaChanges: toggleOf(true)},
 		}
 		for _, other := range rules {
@@ -138,7 +139,7 @@ func Remove(ctx context.Context, store Store, t client.Target) error {
 // editRules changes the document with the rules of the bucket of a target.
 func editRules(ctx context.Context, store Store, t client.Target,
 	edit func(rules []rule, ofTarget func(rule) bool) []rule) error {
-	var c configuration
+	var c Configuration
 	doc, err := store.GetBucketDocument(ctx, t.Source, client.DocumentReplication, "")
 	if err == nil {
 		err = s3xml.Unmarshal(doc.Content, &c)

@@ -109,7 +109,7 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 	} else if err == nil {
 		info, err = s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
 	}
-	if s3client.Status(err) == http.StatusNotFound || s3client.Status(err) == http.StatusBadRequest { // it cannot have such a key
+	if s := s3client.Status(err); s == http.StatusNotFound || s == http.StatusBadRequest { // it cannot have such a key
 		return nil, nil
 	}
 	if err != nil {

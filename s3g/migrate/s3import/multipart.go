@@ -112,7 +112,7 @@ func (b *bucketImport) parts(ctx context.Context, c copied) error {
 // layout returns the parts of a version in p.
 func (b *bucketImport) layout(ctx context.Context, c copied, p *pieces) error {
 	resp, err := b.get(ctx, http.MethodHead, c, url.Values{"partNumber": {"1"}}, http.Header{})
-	if s := s3client.Status(err); s >= 400 && s < 500 && !errors.Is(err, errChanged) { // the store does not know the parameter
+	if s := s3client.Status(err); s >= 400 && s < 500 && !errors.Is(err, errChanged) { // it does not know the parameter
 		resp, err = b.get(ctx, http.MethodHead, c, url.Values{}, http.Header{})
 	}
 	if err != nil {

@@ -161,7 +161,8 @@ func (b *bucketImport) confirmLocks(ctx context.Context, key string, v version, 
 			e := minio.ToErrorResponse(err)
 			e.Message = "The key of the source needs s3:GetObjectRetention and s3:GetObjectLegalHold."
 			return e
-		} else if err != nil && s3client.Status(err) != http.StatusNotFound && s3client.Status(err) != http.StatusBadRequest { // no lock
+		} else if s := s3client.Status(err); err != nil &&
+			s != http.StatusNotFound && s != http.StatusBadRequest { // no lock
 			return err
 		}
 	}

@@ -120,7 +120,8 @@ func backlog(waiting bool) func(*call, client.BucketRef, []client.Target) (any, 
 				}
 				_ = json.NewEncoder(&out).Encode(map[string]any{ // cannot fail
 					"bucket": ref.Bucket, "object": row.Key, "versionId": row.VersionID, "rStatus": state,
-					"lastModified": row.Time, "targets": map[string]any{replication.ARN(t): map[string]any{"rStatus": state}},
+					"lastModified": row.Time,
+					"targets":      map[string]any{replication.ARN(t): map[string]any{"rStatus": state}},
 				})
 			}
 		}

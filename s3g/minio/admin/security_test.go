@@ -51,7 +51,8 @@ func TestSecurityTable(t *testing.T) {
 	wrong.Secret, unknown.AccessKey, old.Time = "wrong-secret", "unknown", time.Now().Add(-time.Hour)
 	powerless := map[string]string{}
 	for path := range admin.Operations() {
-		if powerless[path] = "403 AccessDenied"; strings.HasSuffix(path, "info") && !strings.HasPrefix(path, "user") || strings.HasSuffix(path, "quota") || strings.HasSuffix(path, "metadata") || path == "trace" {
+		if powerless[path] = "403 AccessDenied"; strings.HasSuffix(path, "info") && !strings.HasPrefix(path, "user") || strings.HasSuffix(path, "quota") || strings.HasSuffix(path, "metadata") || path == "trace" ||
+			strings.Contains(path, "remote-target") || strings.HasPrefix(path, "replication/") {
 			powerless[path] = "" // not about users
 		}
 	}

@@ -1,0 +1,112 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
+)
+
+// TestReplicationUnderFaults changes two buckets while each fault strikes once. After each, their targets must
+// become equal to them without a command. The targets are buckets of the same cluster, reached through one gateway, so
+// the faults strike both sites.
+func TestReplicationUnderFaults(t *testing.T) {
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		e := newEpisode(t, cmp.Or(*firstSeed, 33))
+		e.stop(gateways...)
+		e.replicates = true
+		e.start(gateways...)
+		e.replicate("versions", true)
+		e.replicate("objects", false)
+		for round, i := range e.rng.Perm(len(faults)) {
+			ctx, stop := context.WithCancel(context.Background())
+			var writer sync.WaitGroup
+			writer.Go(func() { e.changeReplicated(ctx, round) })
+			func() {
+				defer writer.Wait()
+				defer stop()
+				e.strike(faults[i])
+			}()
+			e.await("the targets are equal to their buckets", 5*time.Minute, func() error {
+				return cmp.Or(e.compareWithTarget("versions"), e.compareWithTarget("objects"))
+			})
+		}
+		if n := len(e.describe("versions")); n < 200 {
+			t.Errorf("the test proves nothing: there are only %d versions", n)
+		}
+	})
+}
+
+func (e *episode) replicate(bucket string, versions bool) {
+	for _, name := range []string{bucket, bucket + "-copy"} {
+		if e.createBucket(name, "", time.Hour); versions {
+			_, err := e.admin.SetBucket(e.ctx(), client.S3Bucket(name), client.BucketChange{Versioning: "Enabled"}, "")
+			e.must(err)
+		}
+	}
+	t, err := e.admin.SetTarget(e.ctx(), client.S3Bucket(bucket), 0, client.TargetAddress{URL: "http://s3g2:9878",
+		Bucket: bucket + "-copy", Region: "us-east-1", AccessKey: "any", Secret: "any", Versions: versions})
+	e.must(err)
+	e.must(replication.AddRule(e.ctx(), e.admin, t, replication.RuleOptions{}))
+}
+
+// changeReplicated writes new keys, and changes each key of the round before once. A target that has answered with an
+// error may still carry out the request a moment later, and no sender can prevent that it then undoes a newer change.
+func (e *episode) changeReplicated(ctx context.Context, round int) {
+	for i := 0; ticks.Sleep(ctx, time.Second); i++ {
+		key, old := fmt.Sprintf("/%d-%d", round, i), fmt.Sprintf("/%d-%d", round-1, i)
+		send := func(method, path, body string) { e.undo.send(gateways[i%2], method, path, body) }
+		send("PUT", "/objects"+key, key)
+		send("PUT", "/versions"+key, "first")
+		send([]string{"PUT", "DELETE"}[i%2], "/versions"+key, "")
+		switch i % 3 {
+		case 0:
+			send("DELETE", "/objects"+old, "")
+			page, _ := e.admin.ListVersions(ctx, client.S3Bucket("versions"), client.VersionListOptions{Prefix: old[1:], Limit: 1})
+			for _, v := range page.Versions {
+				send("DELETE", "/versions/"+v.Key+"?versionId="+v.VersionID, "")
+			}
+		case 1:
+			send("PUT", "/objects"+old, "again")
+		}
+	}
+}
+
+func (e *episode) compareWithTarget(bucket string) error {
+	targets, err := e.admin.ListTargets(e.ctx(), client.S3Bucket(bucket))
+	if err != nil {
+		return err
+	} else if t := targets[0]; t.Waiting+t.Failed > 0 {
+		return fmt.Errorf("%s: %s", bucket, replication.Summary(t))
+	}
+	if here, there := e.describe(bucket), e.describe(bucket+"-copy"); !slices.Equal(here, there) {
+		return fmt.Errorf("only %s has %q, and only its target %q", bucket, without(here, there...), without(there, here...))
+	}
+	return nil
+}
+
+// describe returns a line for each version of a bucket.
+func (e *episode) describe(bucket string) (lines []string) {
+	for o := (client.VersionListOptions{}); ; {
+		page, err := e.admin.ListVersions(e.ctx(), client.S3Bucket(bucket), o)
+		if err != nil {
+			return []string{bucket + ": " + err.Error()}
+		}
+		for _, v := range page.Versions {
+			lines = append(lines, fmt.Sprint(v.Key, " ", strings.ReplaceAll(v.VersionID, "-", ""), " ", v.ETag, v.DeleteMarker, v.Latest))
+		}
+		if o.AfterKey, o.AfterVersion = page.NextKey, page.NextVersion; !page.Truncated {
+			return lines
+		}
+	}
+}
