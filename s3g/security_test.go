@@ -246,8 +246,12 @@ func want(row s3g.Route, s signing, c credential) []string {
 		expected = c.query
 	}
 	switch {
-	case (expected == "" || c.name == "user with a Deny") && slices.Contains([]string{"GetClusterStatus", "ChangeDisks", "ListBucketTargets", "ChangeBucketTargets", "ExplainAccess", "SetBucketQuota", "SetBucketHistory", "CreateSnapshot", "DeleteSnapshot", "SetReplicationConfig"}, row.Op): // only for administrators; the Deny is about actions of S3
+	case (expected == "" || c.name == "user with a Deny") && slices.Contains([]string{"GetClusterStatus", "ChangeDisks", "ExplainAccess", "SetBucketQuota", "SetBucketHistory", "CreateSnapshot", "DeleteSnapshot", "SetReplicationConfig"}, row.Op): // only for administrators; the Deny is about actions of S3
 		return []string{"200 ", "403 AccessDenied", "400 InvalidRequest"}
+	case expected == "" && strings.HasSuffix(row.Op, "BucketTargets"): // only for administrators
+		return []string{"403 AccessDenied", "404 NoSuchBucket"}
+	case c.name == "user with a Deny" && row.Op == "ListBucketTargets": // the Deny is about actions of S3
+		return []string{"200 "}
 	case expected == "":
 		return nil
 	case row.Op == "CORSPreflight": // not authenticated; the bucket has no rules

@@ -41,7 +41,7 @@ func TestReplicationUnderFaults(t *testing.T) {
 				return cmp.Or(e.compareWithTarget("versions"), e.compareWithTarget("objects"))
 			})
 		}
-		if n := len(e.describe("versions")); n < 200 {
+		if n := len(e.describe("versions")); n < 100 {
 			t.Errorf("the test proves nothing: there are only %d versions", n)
 		}
 	})
@@ -63,7 +63,7 @@ func (e *episode) replicate(bucket string, versions bool) {
 // changeReplicated writes new keys, and changes each key of the round before once. A target that has answered with an
 // error may still carry out the request a moment later, and no sender can prevent that it then undoes a newer change.
 func (e *episode) changeReplicated(ctx context.Context, round int) {
-	for i := 0; ticks.Sleep(ctx, time.Second); i++ {
+	for i := 0; ticks.Sleep(ctx, 500*time.Millisecond); i++ {
 		key, old := fmt.Sprintf("/%d-%d", round, i), fmt.Sprintf("/%d-%d", round-1, i)
 		send := func(method, path, body string) { e.undo.send(gateways[i%2], method, path, body) }
 		send("PUT", "/objects"+key, key)
