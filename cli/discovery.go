@@ -27,7 +27,7 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	chosen := slices.IndexFunc(stores, func(r discovery.Store) bool { return sameOM(r.OM, addresses[0]) })
+	chosen := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, addresses[0]) })
 	if s.om == "" && host == "" && !c.IsSet(OMAddressKey) {
 		switch {
 		case len(stores) == 1:
@@ -66,8 +66,8 @@ func choices(stores []discovery.Store) string {
 	return strings.Join(out, ", ")
 }
 
-// sameOM reports whether the address of an om that runs here is the one that a command calls.
-func sameOM(here, called string) bool {
+// SameOM reports whether the address of an om that runs here is the one that a command calls.
+func SameOM(here, called string) bool {
 	host, port, err := net.SplitHostPort(here)
 	calledHost, calledPort, calledErr := net.SplitHostPort(called)
 	return err == nil && calledErr == nil && port == calledPort &&

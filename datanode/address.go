@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -53,21 +54,7 @@ func (s *Server) advertised(ctx context.Context) (string, error) {
 	if s.cfg.Hostname != "" {
 		return s.cfg.Hostname, nil
 	}
-	host, _, _ := net.SplitHostPort(s.rpcAddr)
-	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
-		return host, nil
-	}
-	last := error(ozerr.New(ozerr.InvalidArgument,
-		"finding the own address needs the address of an om; set hdds.datanode.hostname"))
-	for _, om := range s.cfg.OMAddresses {
-		var d net.Dialer
-		c, err := d.DialContext(ctx, "udp", om) // sends nothing
-		if err != nil {
-			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to om %s", om)
-			continue
-		}
-		ip := c.LocalAddr().(*net.UDPAddr).IP.String()
-		return ip, c.Close()
-	}
-	return "", last
+	address, err := rpc.Advertised(ctx, s.rpcAddr, s.cfg.OMAddresses)
+	host, _, _ := net.SplitHostPort(address)
+	return host, ozerr.Wrap(ozerr.CodeOf(err), err, "hdds.datanode.hostname is not set")
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
@@ -16,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // openDatanode starts datanode number i of a folder, counted from 1. name is for logs and metrics.
@@ -104,7 +106,8 @@ func (c *Cluster) waitDatanodes(ctx context.Context) error {
 
 // nodes finds the datanodes of this process by id. It implements client.Nodes.
 type nodes struct {
-	byID sync.Map // namedNode
+	byID   sync.Map                      // namedNode
+	backup atomic.Pointer[client.Blocks] // ompb.BackupNode
 }
 
 type namedNode struct {
@@ -122,6 +125,9 @@ func (n *nodes) all() (list []namedNode) {
 func (n *nodes) Node(node *commonpb.Node) client.Blocks {
 	if b, ok := n.byID.Load(node.GetId()); ok {
 		return b.(namedNode).Server
+	}
+	if b := n.backup.Load(); b != nil && node.GetId() == ompb.BackupNode {
+		return *b
 	}
 	return missing(node.GetId())
 }

@@ -36,6 +36,9 @@ func (c *Cluster) startGateway() error {
 	if !c.several() {
 		c.noteSSEKey()
 	}
+	if err := c.startBackup(settings, cfg.AdminKey); err != nil {
+		return err
+	}
 	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
 	if c.s3g, err = s3g.Open(cfg, c.client, c.log("s3g")); err == nil {
 		c.parts = append(c.parts, c.s3g.Close)

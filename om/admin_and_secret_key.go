@@ -29,11 +29,10 @@ func (s *Server) openKeyFiles() error {
 	if s.admin, s.newKeyFiles.admin, err = s.readKeyFile(s.cfg.AdminKeyFile, adminkey.FileName); err != nil {
 		return fmt.Errorf("om: admin key: %w", err)
 	}
-	secretKey, err := s.secretKey()
-	if err != nil {
+	if s.secret, err = s.secretKey(); err != nil {
 		return fmt.Errorf("om: secret key: %w", err)
 	}
-	s.secrets.Sealer, err = secrets.NewSealer(secretKey)
+	s.secrets.Sealer, err = secrets.NewSealer(s.secret)
 	return err
 }
 

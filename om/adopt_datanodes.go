@@ -104,6 +104,10 @@ func (s *Server) checkFollowed() error {
 		return nil
 	}
 	own := s.node.Identity()
+	if own.Recovery != 0 && s.justRestored() {
+		s.released.Store(true)
+		return nil
+	}
 	if own.Recovery != 0 && !s.cfg.AdoptAutomatically {
 		return ozerr.New(ozerr.NotLeader, "the metadata of %s was recovered or restored, and no datanode follows it: "+
 			"start the datanodes; if they are running, and this metadata is to replace any other, run: %s",

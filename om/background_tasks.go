@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/tasks"
 	"github.com/mini-ozone/mini-ozone/om/usage"
@@ -63,7 +64,8 @@ func (s *Server) inTerm(f func(context.Context, *leaderState) error) batch {
 	}
 }
 
-// byDate returns a batch that deletes by date. It waits while the clock is not good.
+// byDate returns a batch that deletes by date. It waits while the clock is not good, and does nothing
+// while the store is paused after a restore.
 func (s *Server) byDate(f func(context.Context, *raftnode.Node) (bool, error)) batch {
 	return func(ctx context.Context) (bool, error) {
 		if _, err := s.leader(ctx); err != nil {
@@ -71,6 +73,9 @@ func (s *Server) byDate(f func(context.Context, *raftnode.Node) (bool, error)) b
 		}
 		if !s.member.Clocks.Good() {
 			return false, tasks.ErrNotYet
+		}
+		if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil {
+			return false, err
 		}
 		return f(ctx, s.node)
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/jobs"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -25,6 +27,9 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 	}
 	if s.currentTerm() != t {
 		return nil, ozerr.New(ozerr.NotLeader, "leadership changed")
+	}
+	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil {
+		return &ompb.Response{}, err
 	}
 	lease, err := t.jobs.Lease(time.Now(), req)
 	return &ompb.Response{Result: &ompb.Response_JobLease{JobLease: lease}}, err

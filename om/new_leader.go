@@ -29,6 +29,7 @@ type leaderState struct {
 	began    uint64   // index at which the log ended when the term began
 	met      sync.Map // ids of the datanodes that have sent a heartbeat in this term
 
+	backup backupNode
 	nodes  *fleet.Registry
 	orders *fleet.Orders
 	watch  *fleet.Watch

@@ -1,6 +1,7 @@
 package om
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -52,7 +53,10 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 
 // backupPart returns a part of a base, or the changes that continue the caller's backup.
 func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.BackupPart, error) {
-	if req.Term == 0 {
+	if own := s.node.Identity(); req.WithBlocks && (own.Cluster != req.Cluster || own.Recovery != req.Recovery) {
+		req = &ompb.GetBackup{WithBlocks: true, Id: req.Id, Offset: req.Offset}
+	}
+	if req.Term == 0 || req.WithBlocks {
 		return s.spool.Read(ctx, req, s.node.Stats().Applied)
 	}
 	changes, index, term, err := s.node.Changes(req.Node, req.Have, req.Term)
@@ -94,14 +98,41 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 }
 
 // makeBackup writes a backup of the current state. It does not block new changes.
-func (s *Server) makeBackup(write func(backup.Header, func(io.Writer) error) error) error {
+func (s *Server) makeBackup(req *ompb.GetBackup, write func(backup.Header, func(io.Writer) error) error) error {
 	return s.node.View(func(tx *table.Txn) error {
 		h := s.backupHeader(tx)
 		if h.Cluster == "" {
 			return ozerr.New(ozerr.Unavailable, "%s has no metadata yet", s.cfg.ID)
 		}
-		return write(h, tx.Export)
+		if !req.WithBlocks {
+			return write(h, tx.Export)
+		}
+		metadata := tx.Export
+		if _, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, h.Index, h.Term); err == nil {
+			h.After, metadata = req.Have, func(w io.Writer) error { return s.writeChanges(w, req, h) }
+		}
+		h.WithBlocks = true
+		return write(h, func(w io.Writer) error {
+			if err := cmp.Or(backup.WriteBlocks(w, state.BlocksSince(tx, h.After)), tx.Err()); err != nil {
+				return err
+			}
+			return metadata(w)
+		})
 	})
+}
+
+// storeBackup names the backup of the whole store as a reader of the log.
+const storeBackup = "the store"
+
+// writeChanges writes the entries of the log between the caller's backup and a new one.
+func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h backup.Header) (err error) {
+	var changes []byte
+	for index, term := req.Have, req.Term; index < h.Index && err == nil; {
+		if changes, index, term, err = s.node.ChangesUpTo(storeBackup, index, term, h.Index, h.Term); err == nil {
+			_, err = w.Write(changes)
+		}
+	}
+	return err
 }
 
 func (s *Server) backupHeader(tx *table.Txn) backup.Header {

@@ -64,6 +64,9 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		f.Least = 1
 	}
 	_, _, f.OMFull = s.space.figures()
+	if f.Backup, err = s.backupState(ctx, t, &ompb.GetBackupState{}); err != nil {
+		return nil, err
+	}
 	s.describeOMs(ctx, f)
 	s.describeForeignNodes(t, f)
 	if err := s.node.View(func(tx *table.Txn) error { s.describeStore(tx, f); return nil }); err != nil {
@@ -91,6 +94,9 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
 		id := n.GetNode().GetId()
+		if id == ompb.BackupNode {
+			continue
+		}
 		st := s.view.Status(id)
 		if st.Node == nil {
 			st.Node = n.Node

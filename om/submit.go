@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -123,6 +124,9 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		}
 		t.tokens.SignLeases(leases, req.User)
 		return &ompb.Response{Result: &ompb.Response_Leases{Leases: leases}}, nil
+	case *ompb.Request_GetBackupState:
+		state, err := s.backupState(ctx, t, op.GetBackupState)
+		return &ompb.Response{Result: &ompb.Response_BackupState{BackupState: state}}, err
 	case *ompb.Request_KeepBlocks:
 		return &ompb.Response{}, t.blocks.Keep(op.KeepBlocks.Blocks)
 	case *ompb.Request_ReportBadReplica:
@@ -192,14 +196,28 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 	if err != nil {
 		return nil, err
 	}
-	if list := resp.GetKey().GetKey().GetBlocks(); s.cfg.Secure && req.GetGetKey() != nil && len(list) > 0 {
-		t, err := s.leader(ctx)
-		if err != nil {
-			return nil, err
-		}
-		t.tokens.SignBlocks(list, req.User)
+	if s.cfg.Secure {
+		return resp, s.addTokens(ctx, req, resp)
 	}
 	return resp, nil
+}
+
+// addTokens lets the caller read the blocks that a response lists.
+func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Response) error {
+	list, page := resp.GetKey().GetKey().GetBlocks(), resp.GetContainerBlocks()
+	if (req.GetGetKey() == nil || len(list) == 0) && page == nil {
+		return nil
+	}
+	t, err := s.leader(ctx)
+	if err != nil {
+		return err
+	}
+	if t.tokens.SignBlocks(list, req.User); page != nil {
+		whole := &commonpb.Block{Id: &commonpb.BlockID{Container: page.Container.Id}}
+		t.tokens.SignBlocks([]*commonpb.Block{whole}, req.User)
+		page.Token = whole.Token
+	}
+	return nil
 }
 
 // listenEvents waits for events of a bucket. Only the leader answers, because it has all changes

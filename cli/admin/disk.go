@@ -187,7 +187,7 @@ If the others can be mounted again, do that instead: changes that only they have
 				return errNotConfirmed
 			}
 			var lost []string
-			err := asOwner(o.Paths[0], func() (err error) {
+			err := cli.AsOwner(o.Paths[0], func() (err error) {
 				lost, err = disks.Recover(cmd.Context(), o, metadata)
 				return err
 			})

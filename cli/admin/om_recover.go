@@ -47,7 +47,7 @@ var errNotConfirmed = ozerr.New(ozerr.Canceled, "not confirmed, nothing was chan
 
 func recoverOM(ctx context.Context, s *cli.Session, dir string, yes bool) error {
 	var at raftnode.Position
-	err := asOwner(dir, func() (err error) { at, err = raftnode.Inspect(dir); return err })
+	err := cli.AsOwner(dir, func() (err error) { at, err = raftnode.Inspect(dir); return err })
 	if err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "recover")
 	}
@@ -68,7 +68,7 @@ are lost, although they were acknowledged. Never start the other oms with their 
 	if !yes && !cli.AskYes(s) {
 		return errNotConfirmed
 	}
-	if err := asOwner(dir, func() error { return raftnode.Recover(dir, time.Now()) }); err != nil {
+	if err := cli.AsOwner(dir, func() error { return raftnode.Recover(dir, time.Now()) }); err != nil {
 		return ozerr.Wrap(ozerr.Internal, err, "recover %s", dir)
 	}
 	fmt.Fprintf(s.Out, "%s is the only member of its group now. %s\n", at.ID, nextSteps)

@@ -69,7 +69,7 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	if err != nil {
 		return err
 	}
-	err = asOwner(to, func() error { return raftnode.Restore(to, id, stream, time.Now()) })
+	err = cli.AsOwner(to, func() error { return raftnode.Restore(to, id, stream, time.Now()) })
 	if err := errors.Join(err, stream.Close()); err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "restore %s", path)
 	}

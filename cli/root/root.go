@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/cli/admin"
+	"github.com/mini-ozone/mini-ozone/cli/backup"
 	"github.com/mini-ozone/mini-ozone/cli/config"
 	"github.com/mini-ozone/mini-ozone/cli/debug"
 	"github.com/mini-ozone/mini-ozone/cli/freon"
@@ -74,7 +75,8 @@ func newRootCommand(s *cli.Session) *cobra.Command {
 	}
 	add(groupStore, sh.NewCommand(s), s3.NewCommand(s), mc.NewCommand(s), fs.NewCommand(s), sh.NewUndoCommand(s))
 	add(groupStore, s3.NewReplicateCommand(s))
-	add(groupAdmin, admin.NewCommand(s), debug.NewCommand(s), config.NewGetconfCommand(s), config.NewGenconfCommand(s))
+	add(groupAdmin, admin.NewCommand(s), backup.NewCommand(s), debug.NewCommand(s),
+		config.NewGetconfCommand(s), config.NewGenconfCommand(s))
 	add(groupServer,
 		local.NewCommand(s),
 		server.NewCommand(s),

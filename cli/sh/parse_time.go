@@ -24,7 +24,7 @@ func parseMoment(text string, now time.Time) (client.Moment, error) {
 	if text != "" && !strings.ContainsAny(text, ": ") {
 		return client.ParseMoment(text), nil
 	}
-	t, ok := parseTime(strings.TrimSpace(text), now)
+	t, ok := ParseTime(strings.TrimSpace(text), now)
 	switch {
 	case !ok || t.IsZero():
 		return client.Moment{}, errors.New(`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
@@ -35,7 +35,8 @@ func parseMoment(text string, now time.Time) (client.Moment, error) {
 	return client.Moment{Time: t}, nil
 }
 
-func parseTime(text string, now time.Time) (time.Time, bool) {
+// ParseTime reads a time as people type it, such as "10:05", "yesterday 18:00" or "2 hours ago".
+func ParseTime(text string, now time.Time) (time.Time, bool) {
 	if span, ok := strings.CutSuffix(text, " ago"); ok {
 		d, err := parseDuration(span)
 		return now.Add(-d), err == nil

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
@@ -60,5 +61,11 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 		return nil, errors.Join(err, g.Close())
 	}
 	g.parts = append(g.parts, g.Server.Close)
+	b, err := backup.FromConf(c)
+	if err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	b.AdminKey, b.OMAddresses = cfg.AdminKey, oms
+	g.parts = append(g.parts, backup.Start(b, store, backup.Sources(om.OMs()), log).Close)
 	return g, nil
 }

@@ -27,7 +27,7 @@ type fakeOM struct {
 
 func newFakeOM(t *testing.T) *fakeOM {
 	o := &fakeOM{state: bytes.Repeat([]byte("0123456789abcdef"), 1000), index: 7}
-	o.spool = NewSpool(filepath.Join(t.TempDir(), "spool"), func(write func(Header, func(io.Writer) error) error) error {
+	o.spool = NewSpool(filepath.Join(t.TempDir(), "spool"), func(_ *ompb.GetBackup, write func(Header, func(io.Writer) error) error) error {
 		return write(Header{Cluster: "CID-1", Index: o.index, Time: time.Now()}, func(w io.Writer) error {
 			_, err := w.Write(o.state)
 			return err

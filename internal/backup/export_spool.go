@@ -39,8 +39,8 @@ type Spool struct {
 	files map[string]*spooled // by id
 }
 
-// Exporter calls write once, with the header of a new backup and a function that writes its stream.
-type Exporter func(write func(Header, func(io.Writer) error) error) error
+// Exporter calls write once, with the header of a new backup for a request and a function that writes its stream.
+type Exporter func(req *ompb.GetBackup, write func(Header, func(io.Writer) error) error) error
 
 // NewSpool returns a Spool that stores its files in dir, which must have no other files. room
 // returns how many bytes a backup may use.
@@ -150,7 +150,7 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	}
 	var id string
 	f := &spooled{readers: 1}
-	err := s.export(func(h Header, export func(io.Writer) error) (err error) {
+	err := s.export(req, func(h Header, export func(io.Writer) error) (err error) {
 		id, f.header = strconv.FormatInt(h.Time.UnixNano(), 36), h
 		f.size, err = s.write(ctx, id, h, export)
 		return err
@@ -174,7 +174,7 @@ func (s *Spool) recent(req *ompb.GetBackup) string {
 	defer s.mu.Unlock()
 	for id, f := range s.files {
 		if time.Since(f.made) < time.Duration(req.GetMaxAgeNs()) && f.header.Index >= req.GetAtLeast() &&
-			f.header.Index != req.GetHave() {
+			f.header.Index != req.GetHave() && !f.header.WithBlocks {
 			f.readers++
 			return id
 		}

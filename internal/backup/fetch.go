@@ -1,12 +1,16 @@
 package backup
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -76,7 +80,7 @@ func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
-	if err := errors.Join(copyParts(ctx, om, first, f, take), f.Close()); err != nil {
+	if err := errors.Join(copyParts(&parts{ctx: ctx, om: om, last: first, take: take}, f), f.Close()); err != nil {
 		return "", h, err
 	}
 	if h, err = Verify(f.Name()); err != nil {
@@ -98,29 +102,63 @@ func fileName(h Header) string {
 	return fmt.Sprintf("om-%s-%d%s", at, h.Index, Suffix)
 }
 
-func copyParts(ctx context.Context, om Source, part *ompb.BackupPart, w *os.File,
-	take func(context.Context, int) error) error {
-	id, size := part.GetId(), part.GetSize()
-	for offset := uint64(0); ; {
-		if len(part.GetData()) == 0 || part.GetId() != id || part.GetSize() != size {
-			return ozerr.New(ozerr.Unavailable, "om sent a part of another backup at byte %d of %d", offset, size)
+func copyParts(from *parts, to *os.File) error {
+	if _, err := io.Copy(to, from); err != nil {
+		return err
+	}
+	return to.Sync()
+}
+
+// Stream returns the header and the decompressed stream of a backup, while it is fetched from om. The stream is nil
+// if nothing has changed since want.Have. om gives the backup up if nothing is read for a minute.
+func Stream(ctx context.Context, om Source, want *ompb.GetBackup) (Header, io.ReadCloser, error) {
+	first, err := request(ctx, om, want, beginTimeout)
+	if err != nil || first.GetId() == "" {
+		return Header{}, nil, err
+	}
+	in := bufio.NewReader(io.LimitReader(&parts{ctx: ctx, om: om, last: first}, int64(first.Size)-endSize))
+	h, err := readHeader(in)
+	if err != nil {
+		return h, nil, err
+	}
+	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1)) // it has a checksum of its own
+	if err != nil {
+		return h, nil, err
+	}
+	return h, z.IOReadCloser(), nil
+}
+
+// parts reads a file from om.
+type parts struct {
+	ctx    context.Context
+	om     Source
+	take   func(context.Context, int) error
+	last   *ompb.BackupPart // with the data that have not been read yet
+	offset uint64
+}
+
+func (p *parts) Read(b []byte) (int, error) {
+	if id, size := p.last.GetId(), p.last.GetSize(); len(p.last.GetData()) == 0 {
+		if p.offset >= size {
+			return 0, io.EOF
 		}
-		if _, err := w.Write(part.GetData()); err != nil {
-			return err
-		}
-		if offset += uint64(len(part.GetData())); offset >= size {
-			return w.Sync()
-		}
-		if take != nil {
-			if err := take(ctx, len(part.GetData())); err != nil {
-				return err
+		if p.take != nil {
+			if err := p.take(p.ctx, partSize); err != nil {
+				return 0, err
 			}
 		}
-		var err error
-		if part, err = request(ctx, om, &ompb.GetBackup{Id: id, Offset: offset}, partTimeout); err != nil {
-			return err
+		next, err := request(p.ctx, p.om, &ompb.GetBackup{Id: id, Offset: p.offset}, partTimeout)
+		if err != nil {
+			return 0, err
 		}
+		if len(next.GetData()) == 0 || next.GetId() != id || next.GetSize() != size {
+			return 0, ozerr.New(ozerr.Unavailable, "om sent a part of another backup at byte %d of %d", p.offset, size)
+		}
+		p.last = next
 	}
+	n := copy(b, p.last.Data)
+	p.last.Data, p.offset = p.last.Data[n:], p.offset+uint64(n)
+	return n, nil
 }
 
 // request requests a part, and retries if the connection fails.

@@ -54,6 +54,8 @@ type Header struct {
 	Term     uint64 // raft term of Index; 0 in backups of older versions, which cannot be continued
 	After    uint64 // for changes: the Index of the file that they continue
 	Secure   bool   // its secrets are encrypted with a key that the backup does not contain
+	// The stream begins with a list of blocks (see BlockWriter). Such a backup is never stored as it is.
+	WithBlocks bool `json:",omitempty"`
 }
 
 // Write writes a backup. export writes its stream.

@@ -16,7 +16,7 @@ var layers = [][]string{
 	{"proto", "conf"},
 	{"internal"},
 	{"om", "client"},
-	{"datanode", "s3g"},
+	{"datanode", "s3g", "backup"},
 	{"local"},
 	{"ozonetest"},
 	{"cli"},
@@ -57,6 +57,8 @@ var rules = []rule{
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
+	"backup":          {"cmd/s3g/main.go", "local/backup.go"},
+	"cli/backup":      {"cli/root/root.go"},
 	"cli/minio":       {"cmd/ozone/main.go", "cli/root/root.go"},
 	"s3g/minio":       {"s3g/optional.go"},
 	"s3g/migrate":     {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cli/s3/import"},

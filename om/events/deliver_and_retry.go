@@ -116,6 +116,9 @@ func (s *sender) next(ctx context.Context, node *raftnode.Node) (events []*ompb.
 		s.term, s.index, s.ordinal = term, 0, 0
 	}
 	err = node.View(func(tx *table.Txn) error {
+		if state.Paused(tx) {
+			return tx.Err()
+		}
 		for _, e := range state.Events(tx, s.name, s.index, s.ordinal) {
 			if events = append(events, e); len(events) == batchSize {
 				break

@@ -33,6 +33,12 @@ var ErrNoChanges = errors.New("the log does not continue this backup")
 // member it came from.
 func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last, lastTerm uint64, err error) {
 	applied, appliedTerm := n.fsm.position()
+	return n.ChangesUpTo(reader, index, term, applied, appliedTerm)
+}
+
+// ChangesUpTo is like Changes, but ends with an entry that has been applied.
+func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint64) (
+	changes []byte, last, lastTerm uint64, err error) {
 	logs := []*raft.Log{{Index: applied, Term: appliedTerm}}
 	if index < applied {
 		if logs, err = n.entries(index, applied); err != nil {

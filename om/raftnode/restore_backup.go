@@ -12,11 +12,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 // Restore creates the directory of a node that is the only member of its group, from a
-// backup (see Unpack). dir must have no state; other files in it are kept.
-func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
+// backup (see Unpack). dir must have no state; other files in it are kept. Each of the edits may change the tables, or
+// refuse them with an error.
+func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*table.Txn) error) (err error) {
 	lock, err := dirlock.Acquire(dir)
 	if err != nil {
 		return err
@@ -40,6 +42,12 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
+	for _, edit := range edits {
+		index++
+		if err := editTables(filepath.Join(building, "table"), index, term, edit); err != nil {
+			return err
+		}
+	}
 	if err := newCheckpoint(building, id, index, term); err != nil {
 		return err
 	}
@@ -57,6 +65,20 @@ func Restore(dir, id string, stream io.Reader, now time.Time) (err error) {
 		}
 	}
 	return nil
+}
+
+// editTables changes the tables in dir, as the entry with this index and term would.
+func editTables(dir string, index, term uint64, edit func(*table.Txn) error) error {
+	db, err := table.Open(dir, table.Options{})
+	if err != nil {
+		return err
+	}
+	tx := db.Update()
+	if err = edit(tx); err == nil {
+		err = tx.Commit(index, term)
+	}
+	tx.Discard()
+	return errors.Join(err, db.Close())
 }
 
 // newCheckpoint writes the other files for an imported table: checkpoint, term and id.

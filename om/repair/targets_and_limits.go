@@ -311,6 +311,9 @@ func (p *plan) rank(x evaluation.Replica) int {
 	if x.Node.Health != fleet.Healthy {
 		n += 8000
 	}
+	if x.Node.ID == ompb.BackupNode {
+		n += 16000
+	}
 	return n
 }
 

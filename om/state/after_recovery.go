@@ -53,3 +53,14 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 	}
 	return nil, nil
 }
+
+// Paused reports whether the store was restored, and must not act on its own yet.
+func Paused(tx *table.Txn) bool { return table.Restore.Get(tx, nil).GetPaused() }
+
+func (c *call) resumeAfterRestore(*ompb.ResumeAfterRestore) (*ompb.Response, error) {
+	if r := table.Restore.Get(c.tx, nil); r.GetPaused() {
+		r.Paused = false
+		table.Restore.Put(c.tx, nil, r)
+	}
+	return nil, nil
+}

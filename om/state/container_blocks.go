@@ -32,6 +32,21 @@ func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBl
 	}
 }
 
+// BlocksSince returns, in order, the blocks that have a reference and had none at an index, with their containers.
+// There may be older ones among them. With index 0 it returns all that have a reference. Do not keep a block.
+func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
+	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
+		b := &ompb.ContainerBlock{}
+		for name, v := range table.Blocks.WrittenSince(tx, index) {
+			row, ok := decodeBlockRow(tx, v)
+			b.Local, b.Length, b.Crc32C = binary.BigEndian.Uint64(name[8:]), row.length, row.crc
+			if !ok || (row.refs > 0 && !yield(binary.BigEndian.Uint64(name), b)) {
+				return
+			}
+		}
+	}
+}
+
 // maxContainerBlocks is the maximum and default page size of ListContainerBlocks.
 const maxContainerBlocks = 10_000
 

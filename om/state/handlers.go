@@ -79,6 +79,7 @@ var changes = newHandlers(
 	handle((*call).setTokenKeys),
 	handle((*call).pruneResults),
 	handle((*call).resumeFromCopy),
+	handle((*call).resumeAfterRestore),
 )
 
 // reads maps each request of kind READ to its handler.

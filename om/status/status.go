@@ -49,6 +49,7 @@ type Facts struct {
 	DisksNamed  bool                     // the store is on several disks of one machine, and names lost ones itself
 	Reported    []*ompb.Problem          // by other servers
 	Jobs        []*ompb.JobStatus
+	Backup      *ompb.BackupState
 
 	MassChanges  []string // recent deletions and overwrites of much of a bucket
 	Past         uint64   // bytes of all past versions
@@ -88,7 +89,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		return s
 	}
 	for _, check := range []check{
-		missingObjects, lostContainers, massChanges, writable, symptom(deadDatanodes), symptom(failedDisks), fullDisks,
+		restoring, paused, missingObjects, lostContainers, massChanges, writable, symptom(deadDatanodes), symptom(failedDisks), fullDisks,
 		underReplicated,
 		shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,

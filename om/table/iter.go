@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"strings"
 
@@ -23,10 +24,27 @@ type Iter struct {
 	checked []byte // of unverified tables: the key up to which badger's rows are known to be complete
 }
 
-func (t *Txn) iter(table byte, prefix []byte) *Iter {
+func (t *Txn) iter(table byte, prefix []byte) *Iter { return t.iterSince(table, prefix, 0) }
+
+// iterSince leaves out the rows that have not been written since an index.
+func (t *Txn) iterSince(table byte, prefix []byte, index uint64) *Iter {
 	full := append([]byte{table}, prefix...)
-	opts := badger.IteratorOptions{Prefix: full}
+	opts := badger.IteratorOptions{Prefix: full, SinceTs: index}
 	return &Iter{t: t, table: table, prefix: full, it: t.b.NewIterator(opts), own: t.buffered(string(full))}
+}
+
+// WrittenSince returns the rows of a view that were written after an index, and perhaps older ones. It reads only the
+// files that have such rows. Each key and value is valid until the next one.
+func (r Raw) WrittenSince(t *Txn, index uint64) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		i := t.iterSince(r.prefix, nil, index)
+		defer i.Close()
+		i.checked = i.prefix
+		i.it.Seek(i.prefix) // Iter.Seek would take the rows that are left out for a gap in the table
+		for more := i.settle(); more; more = more && i.Next() {
+			i.Value(func(v []byte) error { more = yield(i.Key(), v); return nil })
+		}
+	}
 }
 
 // Close frees the iterator.

@@ -30,6 +30,7 @@ var (
 	Places     = Raw{'z'}
 	VersionIDs = Raw{'n'}
 	Events     = rowsOf[ompb.EventInfo]('E')
+	Restore    = rowsOf[ompb.RestoreInfo]('A')
 	Usage      = decodedOf[ompb.Usage]('q')
 )
 

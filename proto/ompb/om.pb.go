@@ -456,6 +456,8 @@ type Request struct {
 	//	*Request_ResumeFromCopy
 	//	*Request_SetFeatureLevel
 	//	*Request_GetBackup
+	//	*Request_GetBackupState
+	//	*Request_ResumeAfterRestore
 	//	*Request_PlanUndo
 	//	*Request_ListAccidents
 	//	*Request_RestoreKeys
@@ -1344,6 +1346,24 @@ func (x *Request) GetGetBackup() *GetBackup {
 	return nil
 }
 
+func (x *Request) GetGetBackupState() *GetBackupState {
+	if x != nil {
+		if x, ok := x.Op.(*Request_GetBackupState); ok {
+			return x.GetBackupState
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetResumeAfterRestore() *ResumeAfterRestore {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ResumeAfterRestore); ok {
+			return x.ResumeAfterRestore
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetPlanUndo() *PlanUndo {
 	if x != nil {
 		if x, ok := x.Op.(*Request_PlanUndo); ok {
@@ -1829,6 +1849,14 @@ type Request_GetBackup struct {
 	GetBackup *GetBackup `protobuf:"bytes,131,opt,name=get_backup,json=getBackup,proto3,oneof"`
 }
 
+type Request_GetBackupState struct {
+	GetBackupState *GetBackupState `protobuf:"bytes,600,opt,name=get_backup_state,json=getBackupState,proto3,oneof"`
+}
+
+type Request_ResumeAfterRestore struct {
+	ResumeAfterRestore *ResumeAfterRestore `protobuf:"bytes,601,opt,name=resume_after_restore,json=resumeAfterRestore,proto3,oneof"`
+}
+
 type Request_PlanUndo struct {
 	PlanUndo *PlanUndo `protobuf:"bytes,220,opt,name=plan_undo,json=planUndo,proto3,oneof"`
 }
@@ -2061,6 +2089,10 @@ func (*Request_SetFeatureLevel) isRequest_Op() {}
 
 func (*Request_GetBackup) isRequest_Op() {}
 
+func (*Request_GetBackupState) isRequest_Op() {}
+
+func (*Request_ResumeAfterRestore) isRequest_Op() {}
+
 func (*Request_PlanUndo) isRequest_Op() {}
 
 func (*Request_ListAccidents) isRequest_Op() {}
@@ -2190,6 +2222,7 @@ type Response struct {
 	//	*Response_Replication
 	//	*Response_Group
 	//	*Response_Backup
+	//	*Response_BackupState
 	//	*Response_Events
 	//	*Response_MissingObjects
 	//	*Response_Iam
@@ -2480,6 +2513,15 @@ func (x *Response) GetBackup() *BackupPart {
 	return nil
 }
 
+func (x *Response) GetBackupState() *BackupState {
+	if x != nil {
+		if x, ok := x.Result.(*Response_BackupState); ok {
+			return x.BackupState
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetEvents() *EventPage {
 	if x != nil {
 		if x, ok := x.Result.(*Response_Events); ok {
@@ -2728,6 +2770,10 @@ type Response_Backup struct {
 	Backup *BackupPart `protobuf:"bytes,131,opt,name=backup,proto3,oneof"`
 }
 
+type Response_BackupState struct {
+	BackupState *BackupState `protobuf:"bytes,600,opt,name=backup_state,json=backupState,proto3,oneof"`
+}
+
 type Response_Events struct {
 	Events *EventPage `protobuf:"bytes,140,opt,name=events,proto3,oneof"`
 }
@@ -2841,6 +2887,8 @@ func (*Response_Replication) isResponse_Result() {}
 func (*Response_Group) isResponse_Result() {}
 
 func (*Response_Backup) isResponse_Result() {}
+
+func (*Response_BackupState) isResponse_Result() {}
 
 func (*Response_Events) isResponse_Result() {}
 
@@ -10024,6 +10072,7 @@ type ContainerBlocks struct {
 	Blocks        []*ContainerBlock      `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	Truncated     bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	Nodes         []*commonpb.Node       `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"` // container.nodes with their addresses
+	Token         []byte                 `protobuf:"bytes,5,opt,name=token,proto3" json:"token,omitempty"` // secure mode: to read the container
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10082,6 +10131,13 @@ func (x *ContainerBlocks) GetTruncated() bool {
 func (x *ContainerBlocks) GetNodes() []*commonpb.Node {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ContainerBlocks) GetToken() []byte {
+	if x != nil {
+		return x.Token
 	}
 	return nil
 }
@@ -12691,9 +12747,12 @@ type GetBackup struct {
 	Node string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	// With a term, the caller asks for the changes after its backup of the entry "have", which these describe. The
 	// response is a whole file, with the id "changes". Any other id but "" means that a new backup is needed.
-	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
-	Cluster       string `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Recovery      uint64 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	Term     uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	Cluster  string `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Recovery uint64 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// For a backup of the whole store: the stream begins with a list of blocks (see internal/backup). With a term, om
+	// answers with the changes if it has them, and otherwise with a base. Both come in parts.
+	WithBlocks    bool `protobuf:"varint,10,opt,name=with_blocks,json=withBlocks,proto3" json:"with_blocks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12789,6 +12848,13 @@ func (x *GetBackup) GetRecovery() uint64 {
 		return x.Recovery
 	}
 	return 0
+}
+
+func (x *GetBackup) GetWithBlocks() bool {
+	if x != nil {
+		return x.WithBlocks
+	}
+	return false
 }
 
 type BackupPart struct {
@@ -18621,7 +18687,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xf5:\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xa5<\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18754,7 +18820,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10resume_from_copy\x18\x82\x01 \x01(\v2\x18.ozone.om.ResumeFromCopyB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0eresumeFromCopy\x12P\n" +
 	"\x11set_feature_level\x18\xb4\x01 \x01(\v2\x19.ozone.om.SetFeatureLevelB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0fsetFeatureLevel\x12=\n" +
 	"\n" +
-	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12:\n" +
+	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12O\n" +
+	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12]\n" +
+	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\x12resumeAfterRestore\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12I\n" +
 	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12I\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x02H\x00R\vrestoreKeys\x12J\n" +
@@ -18796,7 +18865,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xcf\x10\n" +
+	"\x05LOCAL\x10\x05\"\x8c\x11\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -18826,7 +18895,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10container_blocks\x18R \x01(\v2\x19.ozone.om.ContainerBlocksH\x00R\x0fcontainerBlocks\x12?\n" +
 	"\vreplication\x18S \x01(\v2\x1b.ozone.om.ReplicationReportH\x00R\vreplication\x12+\n" +
 	"\x05group\x18T \x01(\v2\x13.ozone.om.GroupInfoH\x00R\x05group\x12/\n" +
-	"\x06backup\x18\x83\x01 \x01(\v2\x14.ozone.om.BackupPartH\x00R\x06backup\x12.\n" +
+	"\x06backup\x18\x83\x01 \x01(\v2\x14.ozone.om.BackupPartH\x00R\x06backup\x12;\n" +
+	"\fbackup_state\x18\xd8\x04 \x01(\v2\x15.ozone.om.BackupStateH\x00R\vbackupState\x12.\n" +
 	"\x06events\x18\x8c\x01 \x01(\v2\x13.ozone.om.EventPageH\x00R\x06events\x12C\n" +
 	"\x0fmissing_objects\x18x \x01(\v2\x18.ozone.om.MissingObjectsH\x00R\x0emissingObjects\x12'\n" +
 	"\x03iam\x18\xaa\x01 \x01(\v2\x12.ozone.om.IAMStateH\x00R\x03iam\x12(\n" +
@@ -19562,12 +19632,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x1f\n" +
 	"\vafter_local\x18\x02 \x01(\x04R\n" +
 	"afterLocal\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xc2\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xd8\x01\n" +
 	"\x0fContainerBlocks\x125\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x17.ozone.om.ContainerInfoR\tcontainer\x120\n" +
 	"\x06blocks\x18\x02 \x03(\v2\x18.ozone.om.ContainerBlockR\x06blocks\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12(\n" +
-	"\x05nodes\x18\x04 \x03(\v2\x12.ozone.common.NodeR\x05nodes\"\x85\x01\n" +
+	"\x05nodes\x18\x04 \x03(\v2\x12.ozone.common.NodeR\x05nodes\x12\x14\n" +
+	"\x05token\x18\x05 \x01(\fR\x05token\"\x85\x01\n" +
 	"\x0eContainerBlock\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\x04R\x05local\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12\x16\n" +
@@ -19846,7 +19917,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12!\n" +
 	"\fraft_address\x18\x04 \x01(\tR\vraftAddress\x12\x14\n" +
 	"\x05clock\x18d \x01(\tR\x05clock\x12\x18\n" +
-	"\atrouble\x18e \x01(\tR\atrouble\"\xde\x01\n" +
+	"\atrouble\x18e \x01(\tR\atrouble\"\xff\x01\n" +
 	"\tGetBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x19\n" +
@@ -19857,7 +19928,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04node\x18\x06 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x18\n" +
 	"\acluster\x18\b \x01(\tR\acluster\x12\x1a\n" +
-	"\brecovery\x18\t \x01(\x04R\brecovery\"Z\n" +
+	"\brecovery\x18\t \x01(\x04R\brecovery\x12\x1f\n" +
+	"\vwith_blocks\x18\n" +
+	" \x01(\bR\n" +
+	"withBlocks\"Z\n" +
 	"\n" +
 	"BackupPart\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -20599,19 +20673,22 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ListUnsent)(nil),                // 219: ozone.om.ListUnsent
 	(*FinishUnsent)(nil),              // 220: ozone.om.FinishUnsent
 	(*LeaseJob)(nil),                  // 221: ozone.om.LeaseJob
-	(*commonpb.Error)(nil),            // 222: ozone.common.Error
-	(*JobLease)(nil),                  // 223: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 224: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 225: ozone.om.UnsentList
-	(*TargetAddress)(nil),             // 226: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 227: ozone.common.Block
-	(*commonpb.Node)(nil),             // 228: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 229: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 230: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 231: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 232: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 233: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 234: google.protobuf.FieldOptions
+	(*GetBackupState)(nil),            // 222: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 223: ozone.om.ResumeAfterRestore
+	(*commonpb.Error)(nil),            // 224: ozone.common.Error
+	(*BackupState)(nil),               // 225: ozone.om.BackupState
+	(*JobLease)(nil),                  // 226: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 227: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 228: ozone.om.UnsentList
+	(*TargetAddress)(nil),             // 229: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 230: ozone.common.Block
+	(*commonpb.Node)(nil),             // 231: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 232: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 233: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 234: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 235: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 236: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 237: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	9,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20696,304 +20773,307 @@ var file_ompb_om_proto_depIdxs = []int32{
 	126, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	147, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	124, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	171, // 82: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	168, // 83: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	176, // 84: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	178, // 85: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	180, // 86: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	181, // 87: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	182, // 88: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	183, // 89: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	184, // 90: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	185, // 91: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	186, // 92: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	190, // 93: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	193, // 94: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	196, // 95: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	197, // 96: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	198, // 97: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	199, // 98: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 99: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	222, // 100: ozone.om.Response.error:type_name -> ozone.common.Error
-	13,  // 101: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	14,  // 102: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	20,  // 103: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	42,  // 104: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	53,  // 105: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	56,  // 106: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	61,  // 107: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	58,  // 108: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	35,  // 109: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	69,  // 110: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	72,  // 111: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	74,  // 112: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	78,  // 113: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	80,  // 114: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	109, // 115: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	105, // 116: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	122, // 117: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	148, // 118: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	153, // 119: ozone.om.Response.users:type_name -> ozone.om.UserList
-	130, // 120: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	85,  // 121: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	90,  // 122: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	95,  // 123: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	118, // 124: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	125, // 125: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	164, // 126: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	99,  // 127: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	159, // 128: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	21,  // 129: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	111, // 130: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	223, // 131: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	224, // 132: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	225, // 133: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	128, // 134: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	172, // 135: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	169, // 136: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	177, // 137: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	179, // 138: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	188, // 139: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	187, // 140: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	191, // 141: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	21,  // 142: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	13,  // 143: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	29,  // 144: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	35,  // 145: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	15,  // 146: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	15,  // 147: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 148: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 149: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 150: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	28,  // 151: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	204, // 152: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	21,  // 153: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	167, // 154: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	195, // 155: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	15,  // 156: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	23,  // 157: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	23,  // 158: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	30,  // 159: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	15,  // 160: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 161: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 162: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 163: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	28,  // 164: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	35,  // 165: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	32,  // 166: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	189, // 167: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 168: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	226, // 169: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	205, // 170: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	15,  // 171: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	206, // 172: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	15,  // 173: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	38,  // 174: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	207, // 175: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	39,  // 176: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
-	39,  // 177: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
-	41,  // 178: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	20,  // 179: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	208, // 180: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	209, // 181: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	210, // 182: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	44,  // 183: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	203, // 184: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	43,  // 185: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	44,  // 186: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	227, // 187: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	45,  // 188: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	29,  // 189: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	48,  // 190: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	49,  // 191: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	47,  // 192: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	15,  // 193: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	43,  // 194: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	44,  // 195: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	227, // 196: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	50,  // 197: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	29,  // 198: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	48,  // 199: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	49,  // 200: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	15,  // 201: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	166, // 202: ozone.om.GetKey.at:type_name -> ozone.om.At
-	46,  // 203: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	20,  // 204: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	211, // 205: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	228, // 206: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	229, // 207: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	15,  // 208: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 209: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	46,  // 210: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	15,  // 211: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	46,  // 212: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	15,  // 213: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	60,  // 214: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	50,  // 215: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	62,  // 216: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	222, // 217: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	15,  // 218: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	50,  // 219: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 220: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	50,  // 221: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	43,  // 222: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	29,  // 223: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	48,  // 224: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	49,  // 225: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	44,  // 226: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	166, // 227: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	15,  // 228: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	50,  // 229: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	50,  // 230: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 231: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	212, // 232: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	15,  // 233: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	29,  // 234: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	15,  // 235: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	48,  // 236: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	15,  // 237: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	43,  // 238: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	29,  // 239: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	48,  // 240: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	49,  // 241: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	43,  // 242: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	20,  // 243: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	46,  // 244: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	29,  // 245: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	48,  // 246: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	49,  // 247: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	15,  // 248: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 249: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	44,  // 250: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	227, // 251: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	44,  // 252: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	227, // 253: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	15,  // 254: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	72,  // 255: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	69,  // 256: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	15,  // 257: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	45,  // 258: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	50,  // 259: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	44,  // 260: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	44,  // 261: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	15,  // 262: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 263: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	69,  // 264: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	1,   // 265: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
-	81,  // 266: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	230, // 267: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	228, // 268: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	229, // 269: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	230, // 270: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	230, // 271: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	227, // 272: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	231, // 273: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	86,  // 274: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	229, // 275: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	231, // 276: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	85,  // 277: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	91,  // 278: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	228, // 279: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	93,  // 280: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	213, // 281: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	102, // 282: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	214, // 283: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	215, // 284: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	216, // 285: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	102, // 286: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	94,  // 287: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	96,  // 288: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	97,  // 289: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	97,  // 290: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	97,  // 291: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	97,  // 292: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	217, // 293: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	218, // 294: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	100, // 295: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	230, // 296: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	2,   // 297: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	102, // 298: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	85,  // 299: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	228, // 300: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	107, // 301: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	106, // 302: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	115, // 303: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	114, // 304: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	96,  // 305: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	232, // 306: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	112, // 307: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	3,   // 308: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	115, // 309: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	123, // 310: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	4,   // 311: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	123, // 312: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	229, // 313: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	231, // 314: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	228, // 315: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	229, // 316: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
-	229, // 317: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	142, // 318: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	230, // 319: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	143, // 320: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	148, // 321: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	5,   // 322: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	156, // 323: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	155, // 324: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	155, // 325: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	161, // 326: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	43,  // 327: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	15,  // 328: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	162, // 329: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	189, // 330: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 331: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	169, // 332: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	170, // 333: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	15,  // 334: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	166, // 335: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	166, // 336: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	174, // 337: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	173, // 338: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	173, // 339: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	175, // 340: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	46,  // 341: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	222, // 342: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	15,  // 343: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 344: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	222, // 345: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	15,  // 346: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	15,  // 347: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	166, // 348: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	15,  // 349: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 350: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 351: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 352: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	188, // 353: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	15,  // 354: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 355: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	166, // 356: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	192, // 357: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	46,  // 358: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	46,  // 359: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	15,  // 360: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	166, // 361: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	16,  // 362: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	194, // 363: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	194, // 364: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	15,  // 365: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	189, // 366: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	20,  // 367: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	233, // 368: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	54,  // 369: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	101, // 370: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	97,  // 371: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	234, // 372: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	234, // 373: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	7,   // 374: ozone.om.operation:type_name -> ozone.om.Operation
-	375, // [375:375] is the sub-list for method output_type
-	375, // [375:375] is the sub-list for method input_type
-	374, // [374:375] is the sub-list for extension type_name
-	372, // [372:374] is the sub-list for extension extendee
-	0,   // [0:372] is the sub-list for field type_name
+	222, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	223, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	171, // 84: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	168, // 85: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	176, // 86: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	178, // 87: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	180, // 88: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	181, // 89: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	182, // 90: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	183, // 91: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	184, // 92: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	185, // 93: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	186, // 94: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	190, // 95: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	193, // 96: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	196, // 97: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	197, // 98: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	198, // 99: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	199, // 100: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 101: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	224, // 102: ozone.om.Response.error:type_name -> ozone.common.Error
+	13,  // 103: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	14,  // 104: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	20,  // 105: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	42,  // 106: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	53,  // 107: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	56,  // 108: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	61,  // 109: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	58,  // 110: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	35,  // 111: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	69,  // 112: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	72,  // 113: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	74,  // 114: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	78,  // 115: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	80,  // 116: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	109, // 117: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	105, // 118: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	122, // 119: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	148, // 120: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	153, // 121: ozone.om.Response.users:type_name -> ozone.om.UserList
+	130, // 122: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	85,  // 123: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	90,  // 124: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	95,  // 125: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	118, // 126: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	125, // 127: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	225, // 128: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	164, // 129: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	99,  // 130: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	159, // 131: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	21,  // 132: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	111, // 133: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	226, // 134: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	227, // 135: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	228, // 136: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	128, // 137: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	172, // 138: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	169, // 139: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	177, // 140: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	179, // 141: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	188, // 142: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	187, // 143: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	191, // 144: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	21,  // 145: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	13,  // 146: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	29,  // 147: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	35,  // 148: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	15,  // 149: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	15,  // 150: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 151: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 152: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 153: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	28,  // 154: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	204, // 155: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	21,  // 156: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	167, // 157: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	195, // 158: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	15,  // 159: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	23,  // 160: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	23,  // 161: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	30,  // 162: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	15,  // 163: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 164: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 165: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 166: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	28,  // 167: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	35,  // 168: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	32,  // 169: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	189, // 170: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 171: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	229, // 172: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	205, // 173: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	15,  // 174: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	206, // 175: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	15,  // 176: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	38,  // 177: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	207, // 178: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	39,  // 179: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
+	39,  // 180: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
+	41,  // 181: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	20,  // 182: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	208, // 183: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	209, // 184: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	210, // 185: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	44,  // 186: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	203, // 187: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	43,  // 188: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	44,  // 189: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	230, // 190: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	45,  // 191: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	29,  // 192: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	48,  // 193: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	49,  // 194: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	47,  // 195: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	15,  // 196: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	43,  // 197: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	44,  // 198: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	230, // 199: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	50,  // 200: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	29,  // 201: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	48,  // 202: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	49,  // 203: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	15,  // 204: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	166, // 205: ozone.om.GetKey.at:type_name -> ozone.om.At
+	46,  // 206: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	20,  // 207: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	211, // 208: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	231, // 209: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	232, // 210: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	15,  // 211: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 212: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	46,  // 213: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	15,  // 214: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	46,  // 215: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	15,  // 216: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	60,  // 217: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	50,  // 218: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	62,  // 219: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	224, // 220: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	15,  // 221: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	50,  // 222: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 223: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 224: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	43,  // 225: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	29,  // 226: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	48,  // 227: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	49,  // 228: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	44,  // 229: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	166, // 230: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	15,  // 231: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 232: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	50,  // 233: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 234: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	212, // 235: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	15,  // 236: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	29,  // 237: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	15,  // 238: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	48,  // 239: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	15,  // 240: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	43,  // 241: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	29,  // 242: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	48,  // 243: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	49,  // 244: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	43,  // 245: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	20,  // 246: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	46,  // 247: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	29,  // 248: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	48,  // 249: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	49,  // 250: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	15,  // 251: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 252: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	44,  // 253: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	230, // 254: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	44,  // 255: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	230, // 256: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	15,  // 257: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	72,  // 258: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	69,  // 259: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	15,  // 260: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	45,  // 261: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	50,  // 262: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	44,  // 263: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	44,  // 264: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	15,  // 265: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 266: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	69,  // 267: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	1,   // 268: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
+	81,  // 269: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	233, // 270: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	231, // 271: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	232, // 272: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	233, // 273: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	233, // 274: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	230, // 275: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	234, // 276: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	86,  // 277: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	232, // 278: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	234, // 279: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	85,  // 280: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	91,  // 281: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	231, // 282: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	93,  // 283: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	213, // 284: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	102, // 285: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	214, // 286: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	215, // 287: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	216, // 288: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	102, // 289: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	94,  // 290: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	96,  // 291: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	97,  // 292: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	97,  // 293: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	97,  // 294: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	97,  // 295: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	217, // 296: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	218, // 297: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	100, // 298: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	233, // 299: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	2,   // 300: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	102, // 301: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	85,  // 302: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	231, // 303: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	107, // 304: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	106, // 305: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	115, // 306: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	114, // 307: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	96,  // 308: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	235, // 309: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	112, // 310: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	3,   // 311: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	115, // 312: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	123, // 313: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	4,   // 314: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	123, // 315: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	232, // 316: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	234, // 317: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	231, // 318: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	232, // 319: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
+	232, // 320: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	142, // 321: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	233, // 322: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	143, // 323: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	148, // 324: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	5,   // 325: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	156, // 326: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	155, // 327: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	155, // 328: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	161, // 329: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	43,  // 330: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	15,  // 331: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	162, // 332: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	189, // 333: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 334: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	169, // 335: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	170, // 336: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	15,  // 337: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	166, // 338: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	166, // 339: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	174, // 340: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	173, // 341: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	173, // 342: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	175, // 343: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	46,  // 344: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	224, // 345: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	15,  // 346: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 347: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	224, // 348: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	15,  // 349: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	15,  // 350: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	166, // 351: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	15,  // 352: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 353: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 354: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 355: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	188, // 356: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	15,  // 357: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 358: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	166, // 359: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	192, // 360: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	46,  // 361: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	46,  // 362: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	15,  // 363: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	166, // 364: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	16,  // 365: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	194, // 366: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	194, // 367: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	15,  // 368: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	189, // 369: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	20,  // 370: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	236, // 371: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	54,  // 372: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	101, // 373: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	97,  // 374: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	237, // 375: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	237, // 376: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	7,   // 377: ozone.om.operation:type_name -> ozone.om.Operation
+	378, // [378:378] is the sub-list for method output_type
+	378, // [378:378] is the sub-list for method input_type
+	377, // [377:378] is the sub-list for extension type_name
+	375, // [375:377] is the sub-list for extension extendee
+	0,   // [0:375] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21001,6 +21081,7 @@ func file_ompb_om_proto_init() {
 	if File_ompb_om_proto != nil {
 		return
 	}
+	file_ompb_backup_proto_init()
 	file_ompb_bucket_replication_proto_init()
 	file_ompb_jobs_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
@@ -21086,6 +21167,8 @@ func file_ompb_om_proto_init() {
 		(*Request_ResumeFromCopy)(nil),
 		(*Request_SetFeatureLevel)(nil),
 		(*Request_GetBackup)(nil),
+		(*Request_GetBackupState)(nil),
+		(*Request_ResumeAfterRestore)(nil),
 		(*Request_PlanUndo)(nil),
 		(*Request_ListAccidents)(nil),
 		(*Request_RestoreKeys)(nil),
@@ -21130,6 +21213,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Replication)(nil),
 		(*Response_Group)(nil),
 		(*Response_Backup)(nil),
+		(*Response_BackupState)(nil),
 		(*Response_Events)(nil),
 		(*Response_MissingObjects)(nil),
 		(*Response_Iam)(nil),

@@ -135,6 +135,9 @@ func (j *evaluator) convertible() bool {
 	if j.Lacks && !j.Old() { // for old shards, only another conversion finds out whether that is still so
 		return false
 	}
+	if j.Info.InBackup() {
+		return j.fetches()
+	}
 	if sound := count(j.Shards, Shard.Sound); j.Info.Encoding != nil {
 		return sound >= j.Scheme().Data && (j.Info.Fenced || j.Old() || sound >= len(j.Shards)-1)
 	}

@@ -10,7 +10,9 @@ import (
 )
 
 func (j *evaluator) evaluateClosed() {
-	j.repairMembers()
+	if !j.Info.InBackup() {
+		j.repairMembers()
+	}
 	need := j.need()
 	switch {
 	case !j.Listed && (!j.blocks || j.Info.Fenced): // after the fence, unknown blocks cannot be committed
@@ -27,11 +29,25 @@ func (j *evaluator) evaluateClosed() {
 	default:
 		j.Health = Healthy
 	}
-	if need > 0 {
+	switch {
+	case j.Info.InBackup():
+		// One copy is fetched, and the others are made from it. Shards are written by convert instead, because the
+		// disks may have no room for copies.
+		if j.fetches() && j.Arriving == 0 && !j.Goal.Unknown && (!j.differs() || j.Lacks) {
+			j.copies(1)
+		}
+	case need > 0:
 		j.copies(need)
-		return
+	default:
+		j.tidy()
 	}
-	j.tidy()
+}
+
+// fetches reports whether a container that is only in the backup can be fetched now. In a trial restore, the backup
+// is in maintenance and does not leave.
+func (j *evaluator) fetches() bool {
+	r := j.members[0]
+	return r.Node.leaving() && r.Node.Health == fleet.Healthy && r.condition() == present
 }
 
 func (j *evaluator) anyUnsure() bool {

@@ -1,4 +1,4 @@
-package admin
+package cli
 
 import (
 	"errors"
@@ -8,10 +8,10 @@ import (
 	"syscall"
 )
 
-// asOwner calls do with the rights of the owner of dir if this process runs as root. A server that runs as
+// AsOwner calls do with the rights of the owner of dir if this process runs as root. A server that runs as
 // that user can then open the files that do creates. If dir does not exist, the nearest existing directory
 // above it counts. The rights are those of the whole process, so nothing else may run meanwhile.
-func asOwner(dir string, do func() error) (err error) {
+func AsOwner(dir string, do func() error) (err error) {
 	if os.Geteuid() != 0 {
 		return do()
 	}

@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+const (
+	// pieceSize is the largest piece of a block.
+	pieceSize = 8 << 20
+	// packSize is the largest pack: three whole pieces, with the checksums of the largest block.
+	packSize = 3 * (pieceSize + 32<<10)
+	// unit is the number of bytes that one checksum of a datanode covers.
+	unit = 256 << 10
+	// runPieces limits a run, so that a piece is found quickly.
+	runPieces = 256
+)
+
+// piece is a part of a block. In a pack, it begins with the checksums of all units of its block if that has several.
+type piece struct {
+	container, local uint64
+	blockLength      uint64
+	number           uint64 // within the block
+}
+
+func piecesOf(blockLength uint64) uint64 { return (blockLength + pieceSize - 1) / pieceSize }
+
+func (p piece) length() uint64 { return min(pieceSize, p.blockLength-p.number*pieceSize) }
+
+func (p piece) sumsLength() uint64 {
+	if p.blockLength <= unit {
+		return 0
+	}
+	return 4 * ((p.blockLength + unit - 1) / unit)
+}
+
+func (p piece) stored() uint64 { return p.sumsLength() + p.length() }
+
+// appendPiece adds a piece at the end of a pack. The pieces must come in order.
+func appendPiece(pack *backuppb.Pack, p piece, count int) {
+	if n := len(pack.Runs); n == 0 || pack.Runs[n-1].Container != p.container || count%runPieces == 0 {
+		pack.Runs = append(pack.Runs,
+			&backuppb.Run{Container: p.container, First: p.local, Last: p.local, Offset: pack.Size})
+	}
+	r := pack.Runs[len(pack.Runs)-1]
+	for _, v := range [...]uint64{p.local - r.Last, p.blockLength, p.number} {
+		r.Pieces = binary.AppendUvarint(r.Pieces, v)
+	}
+	r.Last, r.Size, pack.Size = p.local, r.Size+p.stored(), pack.Size+p.stored()
+}
+
+// run is a run and its pack.
+type run struct {
+	*backuppb.Run
+	pack *backuppb.Pack
+}
+
+// located is a piece and where it is.
+type located struct {
+	piece
+	run    int // among those of the container
+	pack   *backuppb.Pack
+	offset uint64
+}
+
+// Catalog finds the pieces of blocks in packs. It needs about six bytes for each.
+type Catalog struct {
+	packs []*backuppb.Pack
+	runs  map[uint64][]run // by container, in the order of their first blocks
+}
+
+// NewCatalog returns the catalog of some packs.
+func NewCatalog(packs []*backuppb.Pack) *Catalog {
+	c := &Catalog{runs: map[uint64][]run{}}
+	c.add(packs...)
+	return c
+}
+
+func (c *Catalog) add(packs ...*backuppb.Pack) {
+	changed := map[uint64]bool{}
+	for _, p := range packs {
+		for _, r := range p.Runs {
+			c.runs[r.Container], changed[r.Container] = append(c.runs[r.Container], run{r, p}), true
+		}
+	}
+	for id := range changed {
+		slices.SortStableFunc(c.runs[id], func(a, b run) int { return cmp.Compare(a.First, b.First) })
+	}
+	c.packs = append(c.packs, packs...)
+}
+
+// without returns a catalog of the other packs.
+func (c *Catalog) without(drop func(*backuppb.Pack) bool) *Catalog {
+	return NewCatalog(slices.DeleteFunc(slices.Clone(c.packs), drop))
+}
+
+// pieces returns the pieces of the blocks of a container with ids from first to last.
+func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
+	return func(yield func(located) bool) {
+		for i, r := range c.runs[container] {
+			if r.First > last {
+				return
+			}
+			at := located{piece{container: container, local: r.First}, i, r.pack, r.Offset}
+			for rest := r.Pieces; len(rest) > 0 && r.Last >= first; at.offset += at.stored() {
+				var v [3]uint64
+				for j := range v {
+					value, n := binary.Uvarint(rest)
+					v[j], rest = value, rest[n:]
+				}
+				at.local, at.blockLength, at.number = at.local+v[0], v[1], v[2]
+				if at.local >= first && at.local <= last && !yield(at) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// find returns a piece of a block.
+func (c *Catalog) find(container, local, number uint64) (located, bool) {
+	for at := range c.pieces(container, local, local) {
+		if at.number == number {
+			return at, true
+		}
+	}
+	return located{}, false
+}
+
+// Has reports whether all pieces of a block are in the packs.
+func (c *Catalog) Has(container, local, length uint64) bool {
+	for n := range piecesOf(length) {
+		if _, ok := c.find(container, local, n); !ok {
+			return false
+		}
+	}
+	return true
+}

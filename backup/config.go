@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/conf"
+)
+
+// Config holds the settings of the backup.
+type Config struct {
+	To       string        `conf:"mini.backup.to"`
+	From     string        `conf:"mini.backup.from"`
+	Password string        `conf:"mini.backup.password"`
+	Interval time.Duration `conf:"mini.backup.interval"`
+	Keep     time.Duration `conf:"mini.backup.keep"`
+	// Address is where the blocks of the backup are served during a restore.
+	Address string `conf:"mini.backup.address"`
+
+	EncryptionKeys []byte            // see Store
+	AdminKey       []byte            // nil in open mode
+	OMAddresses    []string          // to find this machine's address, if Address names none
+	Transport      http.RoundTripper // nil: the default one
+}
+
+// FromConf reads the settings.
+func FromConf(c *conf.Config) (cfg Config, err error) {
+	c.Fill(&cfg)
+	if cfg.From = cmp.Or(cfg.From, cfg.To); cfg.From != "" && cfg.Password == "" {
+		return cfg, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
+	}
+	cfg.EncryptionKeys, err = EncryptionKeys(c)
+	return cfg, err
+}
+
+// Place returns the options for the backup at an address.
+func (c *Config) Place(address string) place.Options {
+	return place.Options{Address: address, Password: c.Password, Transport: c.Transport}
+}
+
+// EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It
+// returns nil if there are none.
+func EncryptionKeys(c *conf.Config) ([]byte, error) {
+	if keys := c.String("ozone.s3g.sse.keys"); keys != "" {
+		return []byte(strings.NewReplacer(",", "\n", " ", "\n").Replace(keys) + "\n"), nil
+	}
+	if file := c.String("ozone.s3g.sse.key.file"); file != "" {
+		return os.ReadFile(file)
+	}
+	return nil, nil
+}

@@ -1,0 +1,178 @@
+package place
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// requestTimeout limits a request with its repetitions. It lets a pack pass at 25 kB/s.
+const requestTimeout = 20 * time.Minute
+
+// s3Bucket is a backup below a prefix of a bucket.
+type s3Bucket struct {
+	s3             *minio.Client
+	bucket, prefix string // the prefix is "" or ends with a slash
+}
+
+func openBucket(o Options) (*s3Bucket, error) {
+	scheme, rest, _ := strings.Cut(o.Address, "://")
+	keys := credentials.NewEnvAWS()
+	if at := strings.LastIndex(rest, "@"); at >= 0 { // secrets often contain slashes, which package url refuses
+		id, secret, _ := strings.Cut(rest[:at], ":")
+		if plain, err := url.PathUnescape(secret); err == nil {
+			secret = plain
+		}
+		keys, rest = credentials.NewStaticV4(id, secret, ""), rest[at+1:]
+	}
+	host, path, _ := strings.Cut(rest, "/")
+	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
+	s3, err := minio.New(host, &minio.Options{Creds: keys, Secure: scheme == "https", Transport: o.Transport,
+		MaxRetries: 4})
+	if err != nil || bucket == "" || (scheme != "http" && scheme != "https") { // err may quote a part of the secret
+		return nil, errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
+	}
+	return &s3Bucket{s3, bucket, prefix}, nil
+}
+
+func (b *s3Bucket) String() string {
+	return strings.TrimSuffix(b.s3.EndpointURL().String()+"/"+b.bucket+"/"+b.prefix, "/")
+}
+
+func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	o := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true}
+	if !lockUntil.IsZero() {
+		o.Mode, o.RetainUntilDate = minio.Compliance, lockUntil
+	}
+	_, err := b.s3.PutObject(ctx, b.bucket, b.prefix+name, bytes.NewReader(data), int64(len(data)), o)
+	return err
+}
+
+func (b *s3Bucket) get(ctx context.Context, name string, off, n int64, oldest bool) (data []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var o minio.GetObjectOptions
+	if oldest {
+		if o.VersionID, err = b.oldestVersion(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	if err := o.SetRange(off, off+n-1); err != nil {
+		return nil, err
+	}
+	body, info, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.bucket, b.prefix+name, o)
+	if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == "InvalidRange" {
+		return nil, fs.ErrNotExist
+	} else if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	if info.Size >= 0 {
+		n = min(n, info.Size)
+	}
+	data = make([]byte, n)
+	_, err = io.ReadFull(body, data)
+	return data, err
+}
+
+// versions visits the versions and delete markers with a prefix, the newest of each key first. A store without
+// versioning has one version of each key, whose id is "".
+func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name string, v minio.ObjectInfo)) error {
+	list := func(withVersions bool) error {
+		o := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true, WithVersions: withVersions}
+		for v := range b.s3.ListObjectsIter(ctx, b.bucket, o) {
+			if v.Err != nil {
+				return v.Err
+			}
+			visit(strings.TrimPrefix(v.Key, b.prefix), v)
+		}
+		return ctx.Err()
+	}
+	err := list(true)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
+		return list(false)
+	}
+	return err
+}
+
+func (b *s3Bucket) oldestVersion(ctx context.Context, name string) (id string, err error) {
+	missing := fs.ErrNotExist
+	err = b.versions(ctx, name, func(found string, v minio.ObjectInfo) {
+		if found == name && !v.IsDeleteMarker {
+			id, missing = v.VersionID, nil
+		}
+	})
+	if err != nil {
+		return "", err
+	}
+	return id, missing
+}
+
+func (b *s3Bucket) list(ctx context.Context, folder string) (map[string]int64, error) {
+	files := map[string]int64{}
+	return files, b.versions(ctx, folder, func(name string, v minio.ObjectInfo) {
+		if !v.IsDeleteMarker && name != "" {
+			files[name] = v.Size
+		}
+	})
+}
+
+func (b *s3Bucket) remove(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var ids []string
+	err := b.versions(ctx, name, func(found string, v minio.ObjectInfo) {
+		if found == name {
+			ids = append(ids, v.VersionID)
+		}
+	})
+	for i := 0; i < len(ids) && err == nil; i++ {
+		if err = b.s3.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{VersionID: ids[i]}); err == nil {
+			continue
+		}
+		// Stores have different errors for a locked version.
+		if _, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, ids[i]); until != nil {
+			return errLocked
+		}
+	}
+	return err
+}
+
+func (b *s3Bucket) lock(ctx context.Context, name string, until time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	id, err := b.oldestVersion(ctx, name)
+	if err != nil {
+		return err
+	}
+	err = b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+name,
+		minio.PutObjectRetentionOptions{Mode: new(minio.Compliance), RetainUntilDate: &until, VersionID: id})
+	if err != nil {
+		if _, has, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, id); has != nil && has.After(until) {
+			return nil // a longer lock cannot be shortened
+		}
+	}
+	return err
+}
+
+func (b *s3Bucket) hasLocks(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	enabled, _, _, _, err := b.s3.GetObjectLockConfig(ctx, b.bucket)
+	status := minio.ToErrorResponse(err).StatusCode
+	if status == http.StatusNotFound || status == http.StatusNotImplemented {
+		return false, nil
+	}
+	return enabled == "Enabled", err
+}

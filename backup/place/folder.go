@@ -1,0 +1,101 @@
+package place
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+)
+
+// folder is the absolute path of a backup on a file system. The mount point of a missing disk has no key file, and
+// nothing is written to a folder without one.
+type folder string
+
+func openFolder(dir string) (folder, error) {
+	dir, err := filepath.Abs(dir)
+	return folder(dir), err
+}
+
+func (f folder) String() string { return string(f) }
+
+func (f folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
+
+func (f folder) put(_ context.Context, name string, data []byte, _ time.Time) error {
+	if _, err := os.Stat(f.path(keyFile)); err != nil && name != keyFile {
+		return err
+	}
+	if err := makeFolder(filepath.Dir(f.path(name))); err != nil {
+		return err
+	}
+	err := atomicfile.ReplaceFile(f.path(name), data, atomicfile.Sync)
+	if err != nil {
+		_ = os.Remove(f.path(name) + ".tmp") // it may have filled the disk
+	}
+	return err
+}
+
+// makeFolder creates a folder and those above it, durably.
+func makeFolder(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := makeFolder(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return atomicfile.Sync(filepath.Dir(dir))
+}
+
+func (f folder) get(_ context.Context, name string, off, n int64, _ bool) ([]byte, error) {
+	file, err := os.Open(f.path(name))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data := make([]byte, n)
+	got, err := file.ReadAt(data, off)
+	if err == io.EOF {
+		err = nil
+	}
+	return data[:got], err
+}
+
+func (f folder) list(_ context.Context, dir string) (map[string]int64, error) {
+	files := map[string]int64{}
+	err := fs.WalkDir(os.DirFS(string(f)), path.Clean(dir), func(name string, e fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		switch {
+		case name == "lost+found":
+			return fs.SkipDir
+		case err == nil && !e.IsDir():
+			if info, err = e.Info(); err == nil {
+				files[name] = info.Size()
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	return files, err
+}
+
+func (f folder) remove(_ context.Context, name string) error {
+	if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_ = os.Remove(filepath.Dir(f.path(name))) // if it is empty
+	return nil
+}
+
+func (f folder) lock(context.Context, string, time.Time) error { return errors.ErrUnsupported }
+
+func (f folder) hasLocks(context.Context) (bool, error) { return false, nil }

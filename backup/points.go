@@ -1,0 +1,203 @@
+// Package backup keeps a backup of a whole store in a folder or an S3 bucket, and serves its blocks while a store is
+// restored from it. DESIGN.md describes the files, and why they can be pruned.
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// The folders of a backup.
+const (
+	pointsFolder   = "points/"
+	packsFolder    = "packs/"
+	progressFolder = "progress/"
+)
+
+// parallel is how many small requests run at a time.
+const parallel = 16
+
+// stamp is a time in the name of a file. Stamps are sorted like their times.
+type stamp string
+
+const stampLayout = "20060102T150405.000000Z"
+
+func stampOf(t time.Time) stamp { return stamp(t.UTC().Format(stampLayout)) }
+
+// time returns the zero time if s is not a stamp.
+func (s stamp) time() time.Time {
+	t, _ := time.Parse(stampLayout, string(s))
+	return t
+}
+
+// stampIn returns the start of the chain for which a pack or a file of progress was written.
+func stampIn(name string) stamp {
+	_, rest, _ := strings.Cut(name, "/")
+	s, _, _ := strings.Cut(rest, "/")
+	return stamp(s)
+}
+
+// chain names a base and the points that continue it. Only one process writes to it.
+type chain struct {
+	recovery uint64 // of the store's metadata
+	start    stamp
+	parent   stamp // start of the chain from which the base has its old packs; "first" if there was none
+}
+
+const noParent = "first"
+
+// Point is a moment of the store, as far as the name of its file tells.
+type Point struct {
+	Time   time.Time
+	chain  chain
+	number int   // within the chain; the base is 0
+	size   int64 // of the file
+}
+
+// Name returns the name of the point's file.
+func (p Point) Name() string {
+	return fmt.Sprintf("%s%d-%s-%s/%06d-%s", pointsFolder, p.chain.recovery, p.chain.start, p.chain.parent, p.number,
+		stampOf(p.Time))
+}
+
+// IsBase reports whether the point begins a chain.
+func (p Point) IsBase() bool { return p.number == 0 }
+
+// Recovery returns when the store that made the point had been restored or recovered, or the zero time.
+func (p Point) Recovery() time.Time {
+	if p.chain.recovery == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(int64(p.chain.recovery))
+}
+
+func parsePoint(name string, size int64) (p Point, ok bool) {
+	var at stamp
+	fields := strings.NewReplacer("/", " ", "-", " ").Replace(strings.TrimPrefix(name, pointsFolder))
+	_, err := fmt.Sscanf(fields, "%d %s %s %d %s", &p.chain.recovery, &p.chain.start, &p.chain.parent, &p.number, &at)
+	p.Time, p.size = at.time(), size
+	return p, err == nil && p.Name() == name
+}
+
+// Points lists the points of a backup, the newest last. Those of a restored store follow all of its original.
+func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
+	files, err := at.List(ctx, pointsFolder)
+	for name, size := range files {
+		if p, ok := parsePoint(name, size); ok {
+			points = append(points, p)
+		}
+	}
+	slices.SortFunc(points, func(a, b Point) int {
+		return cmp.Or(cmp.Compare(a.chain.recovery, b.chain.recovery), a.Time.Compare(b.Time), a.number-b.number)
+	})
+	return points, err
+}
+
+// Loaded is a point with the files that it consists of.
+type Loaded struct {
+	Point
+	Files []*backuppb.Point // the base first
+}
+
+// Packs returns the packs that have the blocks of the point.
+func (l *Loaded) Packs() (packs []*backuppb.Pack) {
+	for _, f := range l.Files {
+		packs = append(packs, f.Packs...)
+	}
+	return packs
+}
+
+// Metadata returns the files with om's metadata that are not points themselves.
+func (l *Loaded) Metadata() (files []*backuppb.Pack) {
+	for _, f := range l.Files {
+		files = append(files, f.Metadata...)
+	}
+	return files
+}
+
+// Newest returns the last of the points that can be read, or nil. damage says why later ones were skipped.
+func Newest(ctx context.Context, at *place.Place, points []Point) (newest *Loaded, damage []error, err error) {
+	tried := map[chain]*Loaded{}
+	for _, p := range slices.Backward(points) {
+		l, known := tried[p.chain]
+		if !known {
+			var broken error
+			if l, broken = load(ctx, at, points, p); errors.Is(broken, place.ErrDamaged) {
+				damage = append(damage, broken)
+			} else if broken != nil {
+				return nil, nil, broken
+			}
+			tried[p.chain] = l
+		}
+		if l != nil && l.Point == p {
+			return l, damage, nil
+		}
+	}
+	return nil, damage, nil
+}
+
+// load reads the chain of a point up to that point. If a file is damaged, it returns the part before it, which may be
+// nil, and place.ErrDamaged.
+func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loaded, error) {
+	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
+		return p.chain != last.chain || p.number > last.number
+	})
+	slices.SortStableFunc(points, func(a, b Point) int { return a.number - b.number })
+	files := make([]*backuppb.Point, len(points))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for i, p := range points {
+		g.Go(func() (err error) {
+			if files[i], err = readPoint(ctx, at, p.Name(), p.size); errors.Is(err, place.ErrDamaged) {
+				return nil // somebody else may have added it
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	l := &Loaded{}
+	for i, p := range points {
+		if files[i] != nil && p.number == len(l.Files) {
+			l.Point, l.Files = p, append(l.Files, files[i])
+		}
+	}
+	if l.Files != nil && l.Point == last {
+		return l, nil
+	}
+	folder, _, _ := strings.Cut(strings.TrimPrefix(last.Name(), pointsFolder), "/")
+	err := fmt.Errorf("%s/%s%s/%06d-* is %w", at, pointsFolder, folder, min(len(l.Files), last.number), place.ErrDamaged)
+	if l.Files == nil {
+		return nil, err
+	}
+	return l, err
+}
+
+func readPoint(ctx context.Context, at *place.Place, name string, size int64) (*backuppb.Point, error) {
+	data, err := at.ReadAll(ctx, name, size)
+	if err != nil {
+		return nil, err
+	}
+	p := &backuppb.Point{}
+	return p, proto.Unmarshal(data, p)
+}
+
+func writePoint(ctx context.Context, at *place.Place, name string, p *backuppb.Point, lock time.Time) error {
+	data, err := proto.MarshalOptions{}.MarshalAppend(place.Buffer(proto.Size(p)), p)
+	if err != nil {
+		return err
+	}
+	return at.Write(ctx, name, data, lock)
+}

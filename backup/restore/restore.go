@@ -1,0 +1,113 @@
+// Package restore makes the metadata of a new store from a point of a backup. The store then reads its blocks from the
+// backup, until om has moved them to its disks.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// Options describe the new store.
+type Options struct {
+	Dir, ID string // om's directory and id
+	// Free has the free bytes of each disk of a store on one machine. It is nil for a cluster.
+	Free []uint64
+	// Trial leaves the blocks in the backup.
+	Trial bool
+	// Incomplete accepts a point that lacks blocks.
+	Incomplete bool
+	// Progress is called with the number of bytes of metadata that have been read.
+	Progress func(bytes int)
+}
+
+// Result says what was restored.
+type Result struct {
+	Objects, Bytes uint64   // versions, and bytes of all blocks
+	Lacking        uint64   // blocks that the backup does not have
+	Changed        []string // buckets whose redundancy does not fit on the disks, and has become the default
+	SingleCopies   bool     // some data have one copy, and will not get more by themselves
+}
+
+// Restore creates om's directory. It leaves nothing in it if it fails.
+func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Options) (Result, error) {
+	files, err := at.List(ctx, "packs/")
+	if err != nil {
+		return Result{}, err
+	}
+	var present []*backuppb.Pack
+	var absent string
+	for _, p := range point.Packs() {
+		if files[p.Name] == int64(p.Size) {
+			present = append(present, p)
+		} else {
+			absent = p.Name
+		}
+	}
+	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: point.Files, progress: o.Progress})
+	if err != nil {
+		return Result{}, err
+	}
+	defer z.Close()
+	e := &edit{Options: o, point: point, catalog: backup.NewCatalog(present)}
+	err = raftnode.Restore(o.Dir, o.ID, z, time.Now(), func(tx *table.Txn) error {
+		switch e.apply(tx); {
+		case tx.Err() != nil:
+			return tx.Err()
+		case e.Lacking > 0 && !o.Incomplete:
+			return fmt.Errorf("%d blocks of this point are in files that are missing or have the wrong size, such as "+
+				"%s/%s. Choose another point with --at, or restore the rest with --incomplete", e.Lacking, at, absent)
+		}
+		return e.checkRoom()
+	})
+	return e.Result, err
+}
+
+func (e *edit) checkRoom() error {
+	if e.Free == nil || e.Trial || e.load <= 1 {
+		return nil
+	}
+	return errors.New("the disks are too small: " + humanize.IBytes(e.Bytes) + " of data with their redundancy need " +
+		fmt.Sprintf("%.0f %% of the free space. Use more or larger disks, or --trial to read from the backup only",
+			100*e.load))
+}
+
+// metadata reads the compressed metadata of consecutive points.
+type metadata struct {
+	ctx      context.Context
+	at       *place.Place
+	progress func(int)
+	points   []*backuppb.Point
+	file     int // the next one of the first point
+	rest     []byte
+}
+
+func (m *metadata) Read(b []byte) (n int, err error) {
+	for len(m.rest) == 0 {
+		if len(m.points) == 0 {
+			return 0, io.EOF
+		}
+		if p := m.points[0]; m.file == len(p.Metadata) {
+			m.rest, m.points, m.file = p.MetadataEnd, m.points[1:], 0
+		} else if m.rest, err = m.at.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err == nil {
+			m.file++
+		} else {
+			return 0, err
+		}
+	}
+	n = copy(b, m.rest)
+	m.rest = m.rest[n:]
+	m.progress(n)
+	return n, m.ctx.Err()
+}

@@ -1,0 +1,155 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// tinyPack is the size below which packs are joined, if there are at least tinyPacks.
+	tinyPack  = 1 << 20
+	tinyPacks = 16
+)
+
+// retire returns the packs that a base with these blocks leaves out: those without a needed piece, and those whose
+// pieces are better sent again from the store. That is so if a pack is tiny or a third dead, and at the latest when it
+// has had a dead piece for the time for which points are kept. So deleted data do not stay for ever.
+//
+// After a failed round nothing is sent again, because the store may have lost a block that only the backup has.
+func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time) map[*backuppb.Pack]bool {
+	live, tiny := map[*backuppb.Pack]uint64{}, 0
+	for _, page := range pages {
+		blocks := page.Blocks()
+		for at := range w.catalog.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
+			compare := func(b ombackup.Block, local uint64) int { return cmp.Compare(b.Local, local) }
+			if _, needed := slices.BinarySearchFunc(blocks, at.local, compare); needed {
+				live[at.pack] += at.stored()
+			}
+		}
+	}
+	for p := range live {
+		if p.Size < tinyPack {
+			tiny++
+		}
+	}
+	retired := map[*backuppb.Pack]bool{}
+	for _, p := range w.catalog.packs {
+		if live[p] < p.Size && p.DeadSinceNs == 0 {
+			p.DeadSinceNs = now.UnixNano()
+		}
+		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
+		wasteful := 3*live[p] <= 2*p.Size || (p.Size < tinyPack && tiny >= tinyPacks)
+		retired[p] = live[p] == 0 || (!w.failed && (overdue || wasteful))
+	}
+	return retired
+}
+
+// lockUntil returns until when a new file is locked, or the zero time.
+func (w *Writer) lockUntil() time.Time {
+	if !w.locks {
+		return time.Time{}
+	}
+	return time.Now().Add(2 * w.keep)
+}
+
+// renewLocks makes sure that the key and the packs of a new base stay locked while the points of its chain are kept.
+func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
+	if !w.locks {
+		return nil
+	}
+	until := w.lockUntil()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	g.Go(func() error { return w.at.LockKey(ctx, until) })
+	for _, p := range packs {
+		if p.LockedUntilNs < until.Add(-w.keep/2).UnixNano() {
+			g.Go(func() (err error) {
+				if err = w.at.Lock(ctx, p.Name, until); err == nil {
+					p.LockedUntilNs = until.UnixNano()
+				}
+				return err
+			})
+		}
+	}
+	return g.Wait()
+}
+
+// prune deletes the chains that have been replaced for longer than points are kept, and the packs that only they
+// needed. files are the packs, listed before the points. It returns the points that remain.
+//
+// Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
+// parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
+// lists it. Usually that is one base.
+func (w *Writer) prune(ctx context.Context, points []Point, files map[string]int64) ([]Point, error) {
+	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil || state.Restoring { // the restore may read from any point
+		return points, err
+	}
+	limit := stampOf(time.Now().Add(-w.keep))
+	if points, err = w.pruneChains(ctx, points, limit); err != nil {
+		return nil, err
+	}
+	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
+	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
+	remaining := map[stamp]bool{}
+	for _, b := range bases {
+		if limit = min(limit, b.chain.start); !remaining[b.chain.parent] {
+			file, err := readPoint(ctx, w.at, b.Name(), b.size)
+			if errors.Is(err, place.ErrDamaged) {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			for _, p := range file.Packs {
+				delete(files, p.Name)
+			}
+		}
+		remaining[b.chain.start] = true
+	}
+	for _, p := range w.catalog.packs {
+		delete(files, p.Name)
+	}
+	maps.DeleteFunc(files, func(name string, _ int64) bool { return stampIn(name) >= limit })
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for name := range files {
+		g.Go(func() error { _, err := w.at.Remove(ctx, name); return err })
+	}
+	return points, g.Wait()
+}
+
+// pruneChains deletes the chains that end before the last base from before a limit. It begins with the newest point
+// of each, so that what is left of a chain can be restored.
+func (w *Writer) pruneChains(ctx context.Context, points []Point, limit stamp) ([]Point, error) {
+	var base Point
+	for _, p := range points {
+		if p.IsBase() && p.chain.start < limit && p.chain.start <= w.last.chain.start && p.Time.After(base.Time) {
+			base = p
+		}
+	}
+	stays := map[chain]bool{w.last.chain: true}
+	for _, p := range points {
+		stays[p.chain] = stays[p.chain] || !p.Time.Before(base.Time)
+	}
+	for _, p := range slices.Backward(points) {
+		if !stays[p.chain] {
+			removed, err := w.at.Remove(ctx, p.Name())
+			if err != nil {
+				return nil, err
+			}
+			stays[p.chain] = !removed
+		}
+	}
+	return slices.DeleteFunc(points, func(p Point) bool { return !stays[p.chain] }), nil
+}

@@ -1,0 +1,272 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/client"
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+)
+
+const (
+	// packers is how many packs are filled or sent at a time.
+	packers = 4
+	// packPieces limits a pack of tiny blocks, so that it is filled in a short time.
+	packPieces = 32 << 10
+	// saveProgress is how much work is repeated at most after a crash, besides the packs that were under way.
+	saveProgress = time.Minute
+	// maxKept is the largest round whose blocks om is asked to keep. A larger one may fail, and leaves a smaller one.
+	maxKept = 100_000
+	// maxUnavailable is after how many failed reads in a pack the rest of a container is left to the next round.
+	maxUnavailable = 8
+)
+
+func newName(folder string, c chain) string {
+	return folder + string(c.start) + "/" + strings.ToLower(rand.Text())
+}
+
+// wanted is a piece that the backup lacks.
+type wanted struct {
+	piece
+	crc uint32 // of its block
+}
+
+// lacking returns the pieces of the blocks that no pack has, apart from retired ones.
+func (c *Catalog) lacking(pages []ombackup.BlockPage, retired map[*backuppb.Pack]bool) iter.Seq[wanted] {
+	return func(yield func(wanted) bool) {
+		for _, page := range pages {
+			blocks, have := page.Blocks(), map[piece]bool{}
+			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
+				have[at.piece] = have[at.piece] || !retired[at.pack]
+			}
+			for _, b := range blocks {
+				for n := range piecesOf(b.Length) {
+					if p := (piece{page.Container, b.Local, b.Length, n}); !have[p] && !yield(wanted{p, b.CRC}) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// sending is the part of a round that sends blocks.
+type sending struct {
+	*Writer
+	chain chain
+
+	mu         sync.Mutex
+	packs      []*backuppb.Pack // that have been stored
+	saved      int              // of those, in files of progress
+	savedAt    time.Time
+	unreadable int
+	readError  error // the first one
+}
+
+// sendBlocks adds packs to the catalog until it has all blocks of the pages.
+func (w *Writer) sendBlocks(ctx context.Context, c chain, pages []ombackup.BlockPage, retired map[*backuppb.Pack]bool,
+	kept time.Duration) error {
+	s, lacking := &sending{Writer: w, chain: c, savedAt: time.Now()}, w.catalog.lacking(pages, retired)
+	defer w.keepBlocks(ctx, lacking, kept)()
+	g, ctx := errgroup.WithContext(ctx)
+	plans := make(chan []wanted)
+	for range packers {
+		g.Go(func() error { return s.sendPacks(ctx, plans) })
+	}
+	for plan := range planPacks(lacking) {
+		select {
+		case plans <- plan:
+			continue
+		case <-ctx.Done():
+		}
+		break
+	}
+	close(plans)
+	stopped := ctx.Err()
+	err := cmp.Or(g.Wait(), stopped)
+	w.catalog.add(s.packs...)
+	if w.unsaved += len(s.packs); err == nil && s.unreadable > 0 {
+		return fmt.Errorf(`no point was made, because %d %w (%v). If they were only deleted meanwhile, the next round `+
+			`succeeds; otherwise see "ozone admin status"`, s.unreadable, ErrUnreadable, s.readError)
+	}
+	return err
+}
+
+// ErrUnreadable is wrapped by the error of a round that has sent all blocks but some.
+var ErrUnreadable = errors.New("pieces of objects could not be read")
+
+// keepBlocks counts the bytes to send, and keeps om from deleting the blocks until stop is called.
+func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept time.Duration) (stop func()) {
+	var blocks []*commonpb.Block
+	w.sent.Store(0)
+	w.needed.Store(0)
+	for p := range lacking {
+		if w.needed.Add(p.length()); len(blocks) <= maxKept {
+			blocks = append(blocks, &commonpb.Block{Id: &commonpb.BlockID{Container: p.container, Local: p.local}})
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var keeping sync.WaitGroup
+	if len(blocks) > 0 && len(blocks) <= maxKept {
+		keeping.Go(func() { w.store.Client.KeepBlocks(ctx, blocks, kept) })
+	}
+	return func() {
+		cancel()
+		keeping.Wait()
+	}
+}
+
+// planPacks returns the pieces for one pack after the other.
+func planPacks(pieces iter.Seq[wanted]) iter.Seq[[]wanted] {
+	return func(yield func([]wanted) bool) {
+		var plan []wanted
+		var size uint64
+		for p := range pieces {
+			if size+p.stored() > packSize || len(plan) == packPieces {
+				if !yield(plan) {
+					return
+				}
+				plan, size = nil, 0
+			}
+			plan, size = append(plan, p), size+p.stored()
+		}
+		if len(plan) > 0 {
+			yield(plan)
+		}
+	}
+}
+
+func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
+	var buffer []byte
+	var room uint64
+	for plan := range plans {
+		var size uint64
+		for _, p := range plan {
+			size += p.stored()
+		}
+		if size > room {
+			room = min(2*size, packSize)
+			buffer = place.Buffer(int(room))
+		}
+		pack, lock := s.fill(ctx, plan, buffer[:size]), s.lockUntil()
+		if err := ctx.Err(); err != nil {
+			return err
+		} else if pack.Size == 0 {
+			continue
+		}
+		if err := s.at.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
+			return err
+		}
+		if s.sent.Add(pack.Size); s.locks {
+			pack.LockedUntilNs = lock.UnixNano()
+		}
+		if err := s.stored(ctx, pack); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill reads pieces into the memory of a pack. It leaves out those that cannot be read.
+func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backuppb.Pack {
+	pack := &backuppb.Pack{Name: newName(packsFolder, s.chain)}
+	var from *client.ContainerReader
+	var broken error // of the whole container
+	count, unavailable := 0, 0
+	for _, p := range plan {
+		if from == nil || from.ID != p.container {
+			from, broken = s.store.Client.ReadContainer(ctx, p.container)
+		}
+		err := cmp.Or(ctx.Err(), broken)
+		if err == nil {
+			err = readPiece(ctx, from, p, data[pack.Size:][:p.stored()])
+		}
+		if err == nil {
+			appendPiece(pack, p.piece, count)
+			count++
+			continue
+		}
+		if errors.Is(err, ozerr.Unavailable) {
+			if unavailable++; unavailable >= maxUnavailable {
+				broken = err
+			}
+		}
+		s.mu.Lock()
+		s.unreadable++
+		s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d: %w", p.container, p.local, err))
+		s.mu.Unlock()
+	}
+	return pack
+}
+
+func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to []byte) error {
+	sums, err := from.ReadAt(ctx, p.local, p.blockLength, p.crc, to[p.sumsLength():], p.number*pieceSize)
+	for i := 0; err == nil && i < int(p.sumsLength()/4); i++ {
+		binary.BigEndian.PutUint32(to[4*i:], sums[i])
+	}
+	return err
+}
+
+// stored notes a pack, and from time to time writes a file of progress with the packs since the last one.
+func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
+	s.mu.Lock()
+	if s.packs = append(s.packs, pack); time.Since(s.savedAt) < saveProgress {
+		s.mu.Unlock()
+		return nil
+	}
+	name, file := newName(progressFolder, s.chain), &backuppb.Point{Packs: s.packs[s.saved:]}
+	s.saved, s.savedAt, s.progress = len(s.packs), time.Now(), append(s.progress, name)
+	s.mu.Unlock()
+	return writePoint(ctx, s.at, name, file, time.Time{})
+}
+
+// loadProgress adds the packs of unfinished rounds to the catalog. Those from before the newest chain may be pruned
+// at any time, and are left out.
+func (w *Writer) loadProgress(ctx context.Context) error {
+	files, err := w.at.List(ctx, progressFolder)
+	if err != nil {
+		return err
+	}
+	known := map[string]bool{}
+	for _, p := range w.catalog.packs {
+		known[p.Name] = true
+	}
+	var packs []*backuppb.Pack
+	for name, size := range files {
+		if w.progress = append(w.progress, name); stampIn(name) < w.last.chain.start {
+			continue
+		}
+		file, err := readPoint(ctx, w.at, name, size)
+		if err != nil && !errors.Is(err, place.ErrDamaged) {
+			return err
+		}
+		for _, p := range file.GetPacks() {
+			if !known[p.Name] {
+				packs = append(packs, p)
+			}
+		}
+	}
+	w.catalog.add(packs...)
+	return nil
+}
+
+func (w *Writer) removeProgress(ctx context.Context) {
+	for _, name := range w.progress {
+		_, _ = w.at.Remove(ctx, name) // the next writer tries again
+	}
+	w.progress = nil
+}

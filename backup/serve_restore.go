@@ -1,0 +1,123 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// offerEvery is how often a gateway tells om that it serves the backup.
+	offerEvery = time.Second
+	// reopenAfter is the pause after the backup could not be opened.
+	reopenAfter = 3 * time.Second
+)
+
+// Read implements client.Blocks for ompb.BackupNode.
+func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	if d := s.node.Load(); d != nil {
+		return d.read(ctx, req, buf)
+	}
+	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open yet; "ozone admin status" says why`)
+}
+
+// Write implements client.Blocks. It always fails.
+func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
+	return ozerr.New(ozerr.NotSupported, "a backup is only read")
+}
+
+// serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them.
+func (s *Service) serveRestore(ctx context.Context) {
+	request := &ompb.GetBackupState{}
+	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
+		state, err := s.store.Client.BackupState(ctx, request)
+		if pause = offerEvery; err != nil {
+			continue
+		}
+		if !state.Restoring {
+			return
+		}
+		if request.Error != "" && !ticks.Sleep(ctx, reopenAfter) { // om has been told by now
+			return
+		}
+		if pause, err = 0, s.servePoint(ctx, state.Restore.GetPoint()); err == nil || ctx.Err() != nil {
+			return
+		}
+		if request.Error != err.Error() {
+			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
+		}
+		request.Error = err.Error()
+	}
+}
+
+func (s *Service) servePoint(ctx context.Context, name string) error {
+	at, err := place.Open(ctx, s.cfg.Place(s.cfg.From), false)
+	if err != nil {
+		return err
+	}
+	points, err := Points(ctx, at)
+	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == name })
+	if err != nil || i < 0 {
+		return errors.Join(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, name))
+	}
+	point, err := load(ctx, at, points, points[i])
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	d := newDatanode(ctx, at, NewCatalog(point.Packs()))
+	defer d.wait()
+	defer stop()
+	address, closeServer, err := s.listen(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeServer()
+	s.node.Store(d)
+	defer s.node.Store(nil)
+	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
+		offer := &ompb.GetBackupState{Address: address}
+		if err := d.trouble(); err != nil {
+			offer.Error = err.Error()
+		}
+		if state, err := s.store.Client.BackupState(ctx, offer); err == nil && !state.Restoring {
+			break
+		}
+	}
+	return nil
+}
+
+// listen answers the reads of datanodes and other gateways. In secure mode only holders of the admin key can connect,
+// and block tokens are not checked.
+func (s *Service) listen(ctx context.Context) (address string, stop func(), err error) {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.cfg.Address)
+	if err != nil {
+		return "", nil, fmt.Errorf("mini.backup.address: %w", err)
+	}
+	if address, err = rpc.Advertised(ctx, l.Addr().String(), s.cfg.OMAddresses); err != nil {
+		return "", nil, errors.Join(err, l.Close())
+	}
+	server := rpc.NewServer(s.log)
+	server.Key = s.cfg.AdminKey
+	rpc.Bulk(server, "dn.Read",
+		func(ctx context.Context, req *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, rpc.Payload, error) {
+			resp, data, err := s.Read(ctx, req, nil)
+			return resp, rpc.Payload{Bytes: data}, err
+		})
+	s.running.Go(func() {
+		if err := server.Serve(l); err != nil {
+			s.log.Error().Err(err).Msg("the backup cannot be read over the network any more")
+		}
+	})
+	return address, func() { _ = server.Close() }, nil
+}

@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/client"
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// Job is the name of the backup's job lease, and its label in the metrics.
+const Job = "backup"
+
+// Service is the part of a gateway that makes the backup, and serves it during a restore.
+type Service struct {
+	cfg     Config
+	store   Store
+	log     zerolog.Logger
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	node   atomic.Pointer[datanode] // nil unless a restore is served
+	writer atomic.Pointer[Writer]   // nil without the lease
+
+	mu       sync.Mutex
+	complete time.Time // everything before it is in a point
+	verified time.Time
+	oldest   time.Time
+	failure  error
+	damage   string // what the last check has found, and the round after it has replaced
+}
+
+// Start starts what the settings ask for, which may be nothing.
+func Start(cfg Config, c *client.Client, oms []ombackup.Source, log zerolog.Logger) *Service {
+	store := Store{Client: c, OMs: oms, EncryptionKeys: cfg.EncryptionKeys}
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Service{cfg: cfg, store: store, log: log, stop: stop}
+	if cfg.From != "" {
+		s.running.Go(func() { s.serveRestore(ctx) })
+	}
+	if cfg.To != "" {
+		s.running.Go(func() {
+			for ok := true; ok; ok = ticks.Sleep(ctx, time.Second) {
+				if err := store.Client.RunWithLease(ctx, Job, s.report, s.backUp); ctx.Err() == nil {
+					s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
+				}
+			}
+		})
+	}
+	return s
+}
+
+// Close stops the service. A round that is under way is given up.
+func (s *Service) Close() error {
+	s.stop()
+	s.running.Wait()
+	return nil
+}
+
+// backUp makes a round in each interval, until ctx ends.
+func (s *Service) backUp(ctx context.Context) error {
+	defer s.writer.Store(nil)
+	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
+		began := time.Now()
+		err := s.step(ctx)
+		if ctx.Err() != nil {
+			break
+		}
+		s.mu.Lock()
+		if err != nil && (s.failure == nil || s.failure.Error() != err.Error()) {
+			s.log.Error().Err(err).Msg("the backup has failed, will retry")
+		}
+		s.failure = err
+		s.mu.Unlock()
+		pause = s.cfg.Interval - time.Since(began)
+	}
+	return ctx.Err()
+}
+
+// step makes a point, and checks the backup if that is due.
+func (s *Service) step(ctx context.Context) error {
+	w, err := s.open(ctx)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := w.Round(ctx); err != nil {
+		return err
+	}
+	s.note(func() { s.complete = began })
+	if !w.CheckDue() {
+		return nil
+	}
+	c, err := w.Check(ctx)
+	switch {
+	case errors.Is(err, errOtherWriter):
+		s.writer.Store(nil) // every further step finds that out again
+	case err == nil && len(c.Damage) > 0:
+		s.note(func() { s.damage = fmt.Sprintf("damage was found on %s", time.Now().UTC().Format(time.DateOnly)) })
+		err = fmt.Errorf("%w; %d such files are replaced in the next round, but older points may be incomplete",
+			c.Damage[0], len(c.Damage))
+	case err == nil:
+		s.note(func() { s.verified, s.oldest = time.Now(), c.Oldest })
+	}
+	return err
+}
+
+func (s *Service) open(ctx context.Context) (*Writer, error) {
+	if w := s.writer.Load(); w != nil {
+		return w, nil
+	}
+	at, err := place.Open(ctx, s.cfg.Place(s.cfg.To), !place.IsFolder(s.cfg.To))
+	if err != nil {
+		return nil, err
+	}
+	w, err := NewWriter(ctx, s.store, at, s.cfg.Keep)
+	if err != nil {
+		return nil, err
+	}
+	s.writer.Store(w)
+	s.note(func() { s.complete, s.verified = w.Last().Time, w.verified })
+	return w, nil
+}
+
+func (s *Service) note(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+func (s *Service) report() client.JobReport {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute}
+	var text []string
+	if w := s.writer.Load(); w != nil {
+		if text = append(text, "in "+w.at.String()); w.locks {
+			text[0] += ", locked"
+		}
+		if sent, needed := w.Progress(); sent < needed {
+			text = append(text, fmt.Sprintf("%s of %s sent", humanize.IBytes(sent), humanize.IBytes(needed)))
+		}
+	}
+	if !s.oldest.IsZero() {
+		text = append(text, "points back to "+s.oldest.UTC().Format(time.DateOnly))
+	}
+	if !s.verified.IsZero() {
+		text = append(text, "checked "+humanize.Time(s.verified))
+	}
+	if s.damage != "" {
+		text = append(text, s.damage)
+	}
+	if r.Text = strings.Join(text, "; "); s.failure != nil {
+		r.Error, r.Failed = s.failure.Error(), 1
+	}
+	return r
+}

@@ -1,0 +1,163 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// Each check reads one in checkedShare packs, but at least leastChecked.
+const (
+	checkedShare = 100
+	leastChecked = 8
+)
+
+// Checked is the result of a check.
+type Checked struct {
+	Damage []error   // of the newest point; the next round replaces what is damaged
+	Oldest time.Time // of the points that remain
+}
+
+// CheckDue reports whether Check has not run for a day, or for a quarter of the time for which points are kept.
+func (w *Writer) CheckDue() bool { return time.Since(w.verified).Abs() > min(day, w.keep/4) }
+
+// Check verifies the newest point, which Round must have made: that all its files exist, that its metadata can be
+// read, and a sample of its packs. If nothing is damaged, it prunes the backup.
+func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
+	files, err := w.at.List(ctx, packsFolder)
+	if err != nil {
+		return c, err
+	}
+	points, err := Points(ctx, w.at)
+	if err != nil {
+		return c, err
+	}
+	newest, err := w.checkOwner(ctx, points)
+	if err != nil {
+		return c, err
+	}
+	if newest == nil || newest.Name() != w.last.Name() { // it is damaged, or somebody has run "ozone backup run"
+		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == w.last.Name() })
+		if newest, err = nil, fmt.Errorf("%s/%s is %w", w.at, w.last.Name(), place.ErrDamaged); own >= 0 {
+			newest, err = load(ctx, w.at, points, points[own])
+		}
+		if errors.Is(err, place.ErrDamaged) {
+			c.Damage = append(c.Damage, err)
+		} else if err != nil {
+			return c, err
+		}
+	}
+	sample := slices.Clone(w.catalog.packs)
+	rand.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
+	read := sample[:min(len(sample), max(len(sample)/checkedShare, leastChecked))]
+	read = append(slices.Clip(read), slices.DeleteFunc(sample[len(read):], func(p *backuppb.Pack) bool {
+		return files[p.Name] == int64(p.Size)
+	})...)
+	if newest != nil {
+		read = append(read, newest.Metadata()...)
+	}
+	damaged, err := verifyFiles(ctx, w.at, read, func(int) {})
+	if err != nil {
+		return c, err
+	}
+	if c.Damage = append(c.Damage, sortedErrors(damaged)...); len(c.Damage) > 0 {
+		w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
+		w.header, w.unsaved = ombackup.Header{}, 0
+		return c, nil
+	}
+	if points, err = w.prune(ctx, points, files); err == nil {
+		w.verified, c.Oldest = time.Now(), slices.MinFunc(points, func(a, b Point) int { return a.Time.Compare(b.Time) }).Time
+	}
+	return c, err
+}
+
+func sortedErrors(byName map[string]error) (all []error) {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		all = append(all, byName[name])
+	}
+	return all
+}
+
+// verifyFiles reads and decrypts files, and returns the errors of the damaged ones by their names.
+func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
+	progress func(bytes int)) (map[string]error, error) {
+	var mu sync.Mutex
+	damaged := map[string]error{}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(packers)
+	for _, f := range files {
+		g.Go(func() error {
+			_, err := at.ReadAll(ctx, f.Name, int64(f.Size))
+			mu.Lock()
+			defer mu.Unlock()
+			if progress(int(f.Size)); errors.Is(err, place.ErrDamaged) {
+				damaged[f.Name], err = err, nil
+			}
+			return err
+		})
+	}
+	return damaged, g.Wait()
+}
+
+// Verdict says which points can be restored.
+type Verdict struct {
+	Intact, Broken []Point
+	Damage         []error
+	Bytes          uint64 // that were read
+}
+
+// Verify reads every file that the points need. It calls progress with the size of each.
+func Verify(ctx context.Context, at *place.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
+	last, intact := map[chain]Point{}, map[chain]int{}
+	for _, p := range points {
+		last[p.chain] = p
+	}
+	read, damaged := map[string]bool{}, map[string]error{}
+	for c, p := range last {
+		l, err := load(ctx, at, points, p)
+		if errors.Is(err, place.ErrDamaged) {
+			damaged[p.Name()] = err
+		} else if err != nil {
+			return v, err
+		}
+		if l == nil {
+			continue
+		}
+		found, err := verifyFiles(ctx, at, slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
+			known := read[f.Name]
+			read[f.Name] = true
+			return known
+		}), func(n int) { v.Bytes += uint64(n); progress(n) })
+		if err != nil {
+			return v, err
+		}
+		maps.Copy(damaged, found)
+		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
+		for _, f := range l.Files {
+			if slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged) {
+				break
+			}
+			intact[c]++
+		}
+	}
+	for _, p := range points {
+		if p.number < intact[p.chain] {
+			v.Intact = append(v.Intact, p)
+		} else {
+			v.Broken = append(v.Broken, p)
+		}
+	}
+	v.Damage = sortedErrors(damaged)
+	return v, nil
+}

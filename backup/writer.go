@@ -1,0 +1,264 @@
+package backup
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/client"
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	day = 24 * time.Hour
+	// shortestChain is how long a chain is continued although its changes outweigh its base.
+	shortestChain = 10 * time.Minute
+	// metadataFile is the size of the files with metadata. om waits only a minute while one is written.
+	metadataFile = 8 << 20
+	// metadataInPoint is how much of the metadata is stored in the point itself.
+	metadataInPoint = 256 << 10
+)
+
+// Store is the store that is backed up.
+type Store struct {
+	Client         *client.Client
+	OMs            []ombackup.Source // each om by itself
+	EncryptionKeys []byte            // the text of the gateways' key file; nil if there is none
+}
+
+// Sources returns the oms for a Store.
+func Sources[OM ombackup.Source](oms []OM) (all []ombackup.Source) {
+	for _, om := range oms {
+		all = append(all, om)
+	}
+	return all
+}
+
+// Writer adds points to a backup. Only Progress may be called while another method runs.
+type Writer struct {
+	store Store
+	at    *place.Place
+	keep  time.Duration
+
+	locks    bool     // the place has object lock
+	catalog  *Catalog // all packs that the next point may use
+	unsaved  int      // how many packs at the end of the catalog are in no point yet
+	progress []string // files that list those
+	failed   bool     // the last round
+
+	last     Point           // the newest point that is known; zero if there is none
+	header   ombackup.Header // of that point; zero: its chain cannot be continued
+	excess   int64           // bytes by which the changes in the chain exceed half of its base
+	verified time.Time
+
+	sent, needed atomic.Uint64
+}
+
+// NewWriter reads what a backup already has. Points are kept for keep.
+func NewWriter(ctx context.Context, store Store, at *place.Place, keep time.Duration) (w *Writer, err error) {
+	w = &Writer{store: store, at: at, keep: keep, catalog: NewCatalog(nil)}
+	if err := w.refuseOwnBucket(ctx); err != nil {
+		return nil, err
+	}
+	if w.locks, err = at.HasLocks(ctx); err != nil {
+		return nil, err
+	}
+	points, err := Points(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	newest, err := w.checkOwner(ctx, points)
+	if err != nil {
+		return nil, err
+	}
+	if newest != nil {
+		w.last, w.catalog = newest.Point, NewCatalog(newest.Packs())
+		if ns := newest.Files[0].VerifiedNs; ns > 0 {
+			w.verified = time.Unix(0, ns)
+		}
+	}
+	if err := w.loadProgress(ctx); err != nil {
+		return nil, err
+	}
+	files, err := at.List(ctx, packsFolder)
+	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != int64(p.Size) })
+	return w, err
+}
+
+// refuseOwnBucket keeps a store from backing up its own backup, over and over.
+func (w *Writer) refuseOwnBucket(ctx context.Context) error {
+	bucket, key := w.at.Object()
+	if bucket == "" {
+		return nil
+	}
+	ref := client.KeyRef{BucketRef: client.BucketRef{Bucket: bucket}, Key: key}
+	if _, err := w.store.Client.GetObject(ctx, ref, ""); err == nil {
+		return fmt.Errorf("%s seems to be in this store, which has %s/%s: choose another place", w.at, bucket, key)
+	}
+	return nil
+}
+
+var errOtherWriter = errors.New("has the backup of another store")
+
+// checkOwner returns the newest point, and an error if another store has made it.
+func (w *Writer) checkOwner(ctx context.Context, points []Point) (*Loaded, error) {
+	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil {
+		return nil, err
+	}
+	if state.GetRestore().GetPaused() {
+		return nil, errors.New(`this store was restored, and makes no backups until "ozone backup resume"`)
+	}
+	newest, _, err := Newest(ctx, w.at, points)
+	switch {
+	case err != nil || newest == nil:
+		return nil, err
+	case newest.Files[0].Cluster != state.Cluster:
+		return nil, fmt.Errorf("%s %w: restore it, or choose an empty place", w.at, errOtherWriter)
+	case newest.chain.recovery > state.Recovery:
+		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s. Stop one of the two, or give "+
+			"this one an empty place", w.at, errOtherWriter, newest.Recovery().UTC().Format(time.RFC3339))
+	}
+	return newest, nil
+}
+
+// Last returns the newest point. Its time is zero if there is none.
+func (w *Writer) Last() Point { return w.last }
+
+// Progress returns how many bytes of blocks the current round has sent, and has to send in all.
+func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.needed.Load() }
+
+// Round makes a point with everything that the store had acknowledged before the call. If nothing has changed, it
+// makes no request to the place. After an error, the next round does not send the same blocks again.
+//
+// Invariant: a point is written only after all blocks that have a reference at its index are in its packs. om lists
+// them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
+func (w *Writer) Round(ctx context.Context) (err error) {
+	defer func() { w.failed = err != nil }()
+	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
+	if err != nil {
+		return err
+	}
+	h, stream, err := w.fetch(ctx)
+	if stream == nil {
+		return err
+	}
+	defer stream.Close()
+	in := bufio.NewReader(stream)
+	blocks, err := ombackup.ReadBlocks(in)
+	if err != nil {
+		return err
+	}
+	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
+	size, err := w.writeMetadata(ctx, point.chain, file, in)
+	if err != nil {
+		return err
+	}
+	retired := map[*backuppb.Pack]bool{}
+	if point.IsBase() {
+		retired = w.retire(blocks, h.Time)
+	}
+	if err := w.sendBlocks(ctx, point.chain, blocks, retired, time.Duration(state.KeptNs)); err != nil {
+		return err
+	}
+	catalog, excess := w.catalog, w.excess+size
+	if file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]; point.IsBase() {
+		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
+		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, state.SecretKey
+		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
+		if err := w.renewLocks(ctx, catalog.packs); err != nil {
+			return err
+		}
+	}
+	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
+	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
+		return err
+	}
+	w.last, w.header, w.catalog, w.excess, w.unsaved = point, h, catalog, excess, 0
+	w.removeProgress(ctx)
+	return nil
+}
+
+// fetch asks for the changes since the last point, or for a base if one is due. om may answer with a base anyway.
+func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCloser, err error) {
+	oms, acknowledged, led := ombackup.Sources(ctx, w.store.OMs)
+	if !led {
+		return h, nil, errors.New("no om leads")
+	}
+	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged}
+	age, changed := time.Since(w.last.chain.start.time()), acknowledged != w.header.Index
+	// Even an idle store needs a base from time to time, because that renews the locks.
+	if age < w.keep/4 && (!changed || (age < day && (w.excess <= 0 || age < shortestChain))) {
+		want.Have, want.Term, want.Cluster, want.Recovery = w.header.Index, w.header.Term, w.header.Cluster,
+			w.header.Recovery
+	}
+	for _, om := range oms {
+		if h, stream, err = ombackup.Stream(ctx, om, want); err == nil && stream != nil && !h.WithBlocks {
+			stream, err = nil, errors.Join(errors.New("om is of an older version: upgrade it"), stream.Close())
+		}
+		if err == nil {
+			break
+		}
+	}
+	return h, stream, err
+}
+
+// next returns the point for om's answer. Points are in order even if the clock was set back.
+func (w *Writer) next(h ombackup.Header) Point {
+	at := slices.MaxFunc([]time.Time{h.Time, w.last.Time.Add(time.Microsecond)}, time.Time.Compare)
+	p := Point{Time: stampOf(at).time(), chain: w.last.chain, number: w.last.number + 1}
+	if h.After == 0 {
+		p.chain, p.number = chain{h.Recovery, stampOf(at), cmp.Or(w.last.chain.start, noParent)}, 0
+	}
+	return p
+}
+
+// writeMetadata stores the rest of om's stream, and returns its compressed size.
+func (w *Writer) writeMetadata(ctx context.Context, c chain, file *backuppb.Point, from io.Reader) (int64, error) {
+	out := &metadataWriter{ctx: ctx, w: w, chain: c, file: file}
+	z, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithZeroFrames(true))
+	if err != nil {
+		return 0, err
+	}
+	_, err = io.Copy(z, from)
+	if err = cmp.Or(err, z.Close()); err == nil && len(file.MetadataEnd) > metadataInPoint {
+		err = out.flush()
+	}
+	return out.size, err
+}
+
+// metadataWriter cuts a stream into files.
+type metadataWriter struct {
+	ctx   context.Context
+	w     *Writer
+	chain chain
+	file  *backuppb.Point
+	size  int64
+}
+
+func (m *metadataWriter) Write(b []byte) (int, error) {
+	m.file.MetadataEnd, m.size = append(m.file.MetadataEnd, b...), m.size+int64(len(b))
+	if len(m.file.MetadataEnd) < metadataFile {
+		return len(b), nil
+	}
+	return len(b), m.flush()
+}
+
+func (m *metadataWriter) flush() error {
+	data := m.file.MetadataEnd
+	f := &backuppb.Pack{Name: newName(packsFolder, m.chain), Size: uint64(len(data))}
+	m.file.Metadata, m.file.MetadataEnd = append(m.file.Metadata, f), nil
+	return m.w.at.Write(m.ctx, f.Name, data, m.w.lockUntil())
+}

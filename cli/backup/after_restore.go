@@ -1,0 +1,80 @@
+package backup
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// patience is how long the backup may be unreadable before "ozone backup wait" gives up.
+const patience = 30 * time.Second
+
+func newWaitCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "wait",
+		Short: "Show the progress of a restore until all objects are on the disks",
+		Long: `Show the progress of a restore, and end when the store does not need the backup any more. The
+restore also goes on without this command.
+
+  ozone backup wait && umount /mnt/usb`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				var bar cli.Progress
+				defer func() { bar.Close() }()
+				for worked := (time.Time{}); ; {
+					state, err := store.Client.BackupState(cmd.Context(), &ompb.GetBackupState{})
+					all := state.GetRestore().GetBytes()
+					switch {
+					case err != nil:
+						return err
+					case state.Restore == nil:
+						return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+					case !state.Restoring:
+						bar.Close()
+						return s.Printf("All objects are on the disks. The backup is not read any more.\n")
+					case state.Trial:
+						return ozerr.New(ozerr.InvalidRequest,
+							`a trial restore copies nothing to the disks until "ozone backup resume"`)
+					case worked.IsZero():
+						bar, worked = cli.NewProgress(s.Err, int64(all), "restoring"), time.Now()
+					case state.Trouble == "":
+						worked = time.Now()
+					case time.Since(worked) > patience:
+						return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
+					}
+					if bar.Set(int64(all - min(all, state.BytesLeft))); !ticks.Sleep(cmd.Context(), time.Second/2) {
+						return cmd.Context().Err()
+					}
+				}
+			})
+		},
+	}
+}
+
+func newResumeCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume",
+		Short: "Let a restored store take the place of its original",
+		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again. A
+trial restore also begins to fill its disks. The original must not run any more.
+
+  ozone backup resume`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				state, err := store.Client.BackupState(cmd.Context(), &ompb.GetBackupState{})
+				if err == nil && state.Restore == nil {
+					return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+				} else if err == nil {
+					err = store.Client.ResumeAfterRestore(cmd.Context())
+				}
+				return s.Done(err, "The store is not paused any more.\n")
+			})
+		},
+	}
+}

@@ -1,0 +1,133 @@
+// Package backup has the commands of "ozone backup": the backup of the whole store, and its restore.
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// NewCommand returns "ozone backup".
+func NewCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("backup", "Back up the whole store, and restore it",
+		`A backup has everything: objects, versions, history, users, policies and keys. It is encrypted
+with the password in OZONE_BACKUP_PASSWORD. Its place is a folder, or a bucket of any S3 store:
+https://KEY:SECRET@HOST/BUCKET/PREFIX.
+
+A store that is started with OZONE_BACKUP_TO=PLACE adds a point to its backup every minute.
+"ozone backup run" adds one now.
+
+  ozone backup run --new /mnt/usb/store1
+  ozone backup list /mnt/usb/store1
+  ozone backup restore /mnt/usb/store1 /disk{1...6}`,
+		newRunCommand(s), newListCommand(s), newVerifyCommand(s), newRestoreCommand(s), newWaitCommand(s),
+		newResumeCommand(s))
+}
+
+// failed gives a code to an error of package backup.
+func failed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
+}
+
+// open opens a backup and lists its points, of which it must have one.
+func open(ctx context.Context, s *cli.Session, address string) (*place.Place, []backup.Point, error) {
+	settings, err := s.Config()
+	if err != nil {
+		return nil, nil, err
+	}
+	at, err := place.Open(ctx, place.Options{Address: address, Password: settings.String("mini.backup.password")}, false)
+	if err != nil {
+		return nil, nil, failed(err)
+	}
+	points, err := backup.Points(ctx, at)
+	if err == nil && len(points) == 0 {
+		err = fmt.Errorf("the backup in %s has no complete point yet", at)
+	}
+	return at, points, failed(err)
+}
+
+// timeOf returns the time of a point, rounded up so that --at finds the point with it.
+func timeOf(p backup.Point) string {
+	return p.Time.Add(time.Second - 1).Local().Format("2006-01-02 15:04:05 -07:00")
+}
+
+func newListCommand(s *cli.Session) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list <place>",
+		Short: "List the points of a backup",
+		Long: `List the points of a backup, one line for each day. It needs no running store.
+
+  ozone backup list /mnt/usb/store1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, points, err := open(cmd.Context(), s, args[0])
+			for first, i := 0, 0; i < len(points) && err == nil; i++ {
+				p := points[i]
+				if !all && i+1 < len(points) && timeOf(points[i+1])[:10] == timeOf(p)[:10] &&
+					points[i+1].Recovery().Equal(p.Recovery()) {
+					continue
+				}
+				line := timeOf(p)
+				if i > first {
+					line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier point", ""),
+						timeOf(points[first])[11:19])
+				}
+				if !p.Recovery().Equal(points[0].Recovery()) {
+					line += "  (of the store that was restored on " + p.Recovery().Format(time.DateTime) + ")"
+				}
+				first, err = i+1, s.Printf("%s\n", line)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "one line for each point")
+	return cmd
+}
+
+func newVerifyCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify <place>",
+		Short: "Read a whole backup, and report damage",
+		Long: `Read and decrypt every file that the points of a backup need. It needs no running store.
+
+  ozone backup verify /mnt/usb/store1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			at, points, err := open(cmd.Context(), s, args[0])
+			if err != nil {
+				return err
+			}
+			bar := cli.NewProgress(s.Err, -1, "verifying")
+			v, err := backup.Verify(cmd.Context(), at, points, bar.Add)
+			if bar.Close(); err != nil {
+				return failed(err)
+			}
+			if len(v.Broken) == 0 {
+				return s.Printf("%s can be restored; %s were read.\n", english.Plural(len(points), "point", ""),
+					humanize.IBytes(v.Bytes))
+			}
+			for _, damage := range v.Damage {
+				fmt.Fprintln(s.Err, damage)
+			}
+			newest := ""
+			if len(v.Intact) > 0 {
+				newest = timeOf(v.Intact[len(v.Intact)-1])
+			}
+			return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. Delete "+
+				`the damaged files and restart the store, or repeat "ozone backup run": new points are then complete`,
+				len(v.Broken), len(points), cmp.Or(newest, "none"))
+		},
+	}
+}

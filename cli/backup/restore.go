@@ -1,0 +1,246 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
+	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/cli/sh"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/local/disks"
+)
+
+const restoreLong = `Prepare a new store from the newest point of a backup. This fetches only the metadata. When you
+start the store, it serves all objects at once, and fills its disks in the background. The number
+of disks need not be the same as before.
+
+The restored store is paused: until "ozone backup resume", it writes no backup, replicates nothing,
+sends no events and applies no lifecycle rules.
+
+  export OZONE_BACKUP_PASSWORD=...
+  ozone backup restore /mnt/usb/store1 /disk{1...6}
+  ozone backup restore /mnt/usb/store1 /tmp/trial --trial --at "yesterday 18:00"
+  ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster`
+
+// restoring is a run of "ozone backup restore".
+type restoring struct {
+	*cli.Session
+	restore.Options
+	at      string
+	folders []string // none for a cluster
+}
+
+func newRestoreCommand(s *cli.Session) *cobra.Command {
+	r := &restoring{Session: s}
+	cmd := &cobra.Command{
+		Use:   "restore <place> [folder...]",
+		Short: "Prepare a new store from a backup",
+		Long:  restoreLong,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, arg := range args[1:] {
+				r.folders = append(r.folders, cli.ExpandFolders(arg)...)
+			}
+			if (r.Dir == "") == (r.folders == nil) {
+				return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
+			}
+			at, point, err := r.choose(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			var result restore.Result
+			err = cli.AsOwner(r.keysDir(), func() error {
+				result, err = r.restore(cmd.Context(), at, point)
+				return err
+			})
+			if err != nil {
+				return failed(err)
+			}
+			return r.explain(at, point, result, args[1:])
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&r.at, "at", "", `the last point up to this `+"`time`"+`, such as "2 hours ago" or "2026-12-24 18:00"`)
+	f.BoolVar(&r.Trial, "trial", false, "read the objects from the backup, and do not copy them to the disks")
+	f.BoolVar(&r.Incomplete, "incomplete", false, "restore a point although some of its objects are missing")
+	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first om (ozone.om.db.dirs)")
+	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that om (default: ozone.om.node.id)")
+	return cmd
+}
+
+// keysDir returns where the keys of server-side encryption go.
+func (r *restoring) keysDir() string {
+	if r.folders == nil {
+		return r.Dir
+	}
+	return r.folders[0]
+}
+
+// choose returns the newest point that can be read and is not after --at.
+func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
+	limit, ok := sh.ParseTime(r.at, time.Now())
+	if !ok && r.at != "" {
+		return nil, nil, cli.Usagef(`--at needs a time such as 10:05, "yesterday 18:00" or "2026-12-24 18:00"`)
+	}
+	at, points, err := open(ctx, r.Session, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	oldest := points[0]
+	if points = slices.DeleteFunc(points, func(p backup.Point) bool { return ok && p.Time.After(limit) }); len(points) == 0 {
+		return nil, nil, ozerr.New(ozerr.InvalidArgument, "the oldest point is from %s", timeOf(oldest))
+	}
+	point, damage, err := backup.Newest(ctx, at, points)
+	if err != nil || point == nil {
+		return nil, nil, failed(cmp.Or(err, errors.Join(damage...)))
+	}
+	for _, d := range damage {
+		fmt.Fprintf(r.Err, "Warning: newer points are skipped, because %v.\n", d)
+	}
+	return at, point, nil
+}
+
+// restore writes the keys and then the metadata, so that a store never starts without its keys.
+func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.Loaded) (_ restore.Result, err error) {
+	settings, err := r.Config()
+	if err != nil {
+		return restore.Result{}, err
+	}
+	r.ID = cmp.Or(r.ID, settings.String("ozone.om.node.id"))
+	if r.folders != nil {
+		r.Dir = filepath.Join(r.folders[0], "om")
+	}
+	if r.Free, err = prepare(r.folders); err == nil {
+		_, err = prepare([]string{r.Dir})
+	}
+	if err != nil {
+		return restore.Result{}, err
+	}
+	keys := map[string][]byte{filepath.Join(r.Dir, "secret.key"): secretKeyFile(point.Files[0].SecretKey),
+		filepath.Join(r.keysDir(), disks.SSEKey): point.Files[0].EncryptionKeys}
+	defer func() {
+		if err != nil {
+			for path := range keys {
+				_ = os.Remove(path) // the next attempt names what is left
+			}
+			_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
+			if r.folders != nil {
+				_ = os.Remove(r.Dir)
+			}
+		}
+	}()
+	for path, content := range keys {
+		if len(content) == 0 {
+			continue
+		}
+		if err := atomicfile.ReplaceFile(path, content, atomicfile.Sync); err != nil {
+			return restore.Result{}, err
+		}
+	}
+	bar := cli.NewProgress(r.Err, -1, "metadata")
+	defer bar.Close()
+	r.Progress = bar.Add
+	return restore.Restore(ctx, at, point, r.Options)
+}
+
+func secretKeyFile(key []byte) []byte {
+	if key == nil {
+		return nil
+	}
+	return fmt.Appendf(nil, "%x\n", key)
+}
+
+// prepare creates empty folders, and returns how many bytes each can take.
+func prepare(folders []string) (free []uint64, err error) {
+	var devices []uint64
+	sharers := map[uint64]uint64{}
+	for _, dir := range folders {
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }); i >= 0 {
+			return nil, fmt.Errorf("%s has %q: a store is restored only into empty folders", dir, entries[i].Name())
+		}
+		if err := disks.CheckMounted(dir, ""); err != nil {
+			return nil, fmt.Errorf("%s: %w", dir, err)
+		}
+		var stat syscall.Stat_t
+		if err := cmp.Or(os.MkdirAll(dir, 0o750), syscall.Stat(dir, &stat)); err != nil {
+			return nil, err
+		}
+		usage, err := vfs.Disk{}.Usage(dir)
+		if err != nil {
+			return nil, err
+		}
+		device := uint64(stat.Dev) //nolint:unconvert // other systems
+		free, devices = append(free, usage.Free), append(devices, device)
+		sharers[device]++
+	}
+	for i, device := range devices {
+		free[i] /= sharers[device]
+	}
+	return free, nil
+}
+
+// explain says what was restored, and what to do next.
+func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restore.Result, folders []string) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Restored the metadata of %s: %s, and %s of data in the backup.\n", timeOf(point.Point),
+		english.Plural(int(result.Objects), "version", ""), humanize.IBytes(result.Bytes))
+	if result.Lacking > 0 {
+		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
+			english.Plural(int(result.Lacking), "block is", "blocks are"))
+	}
+	if len(result.Changed) > 0 && !r.Trial {
+		fmt.Fprintf(&b, "There are too few disks for the redundancy of these buckets, so they get the default: %s\n",
+			strings.Join(result.Changed[:min(len(result.Changed), 20)], " "))
+	}
+	if result.SingleCopies {
+		b.WriteString("Some buckets have one copy. \"ozone sh bucket set-replication-config\" gives them more.\n")
+	}
+	base, address := point.Files[0], at.String()
+	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
+		address = scheme + "://KEY:SECRET@" + rest
+	}
+	setting := "OZONE_BACKUP_TO"
+	if r.Trial {
+		setting = "OZONE_BACKUP_FROM"
+	}
+	b.WriteString("\nThe backup has no settings, and no keys that are kept in Vault. Keep OZONE_BACKUP_PASSWORD set, and\n")
+	switch {
+	case r.folders == nil:
+		fmt.Fprintf(&b, "start this om, then empty datanodes and other oms, and gateways with\n\n  %s=%s\n", setting, address)
+		if base.EncryptionKeys != nil {
+			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
+		}
+		if base.Secure {
+			fmt.Fprintf(&b, "\nThe om creates a new admin.key for all servers. Other oms also need its secret.key.\n")
+		}
+	case base.Secure || len(r.folders) > 1:
+		fmt.Fprintf(&b, "start the store:\n\n  %s=%s ozone server %s\n", setting, address, strings.Join(folders, " "))
+	default:
+		fmt.Fprintf(&b, "start the store:\n\n  %s=%s ozone local run --data-dir %s\n", setting, address, folders[0])
+	}
+	if !r.Trial {
+		b.WriteString("\nWhen you have checked it, and the original is gone for good, run \"ozone backup resume\".\n")
+	}
+	return r.Printf("%s", b.String())
+}

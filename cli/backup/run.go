@@ -1,0 +1,140 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/client/dnclient"
+	"github.com/mini-ozone/mini-ozone/client/omclient"
+	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/local/disks"
+)
+
+// attempts is how many rounds the command makes at most. Each has less to send than the one before.
+const attempts = 3
+
+func newRunCommand(s *cli.Session) *cobra.Command {
+	var create, withoutKeys bool
+	cmd := &cobra.Command{
+		Use:   "run <place>",
+		Short: "Add a point to a backup",
+		Long: `Add a point with the present state of the running store to a backup. Only new objects are sent,
+with all metadata. Then check the backup, and delete the points that are older than
+mini.backup.keep (30 days). An interrupted run continues where it was.
+
+  export OZONE_BACKUP_PASSWORD=...
+  ozone backup run --new /mnt/usb/store1     # the first time
+  ozone backup run /mnt/usb/store1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, err := s.Config()
+			if err != nil {
+				return err
+			}
+			return withStore(cmd.Context(), s, func(store backup.Store, om string) error {
+				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
+					return failed(err)
+				}
+				if store.EncryptionKeys == nil && !withoutKeys {
+					return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here. "+
+						"Name them with -D ozone.s3g.sse.key.file=FILE, or add --without-keys if the gateways have none")
+				}
+				at, err := place.Open(cmd.Context(),
+					place.Options{Address: args[0], Password: settings.String("mini.backup.password")}, create)
+				if err != nil {
+					return failed(err)
+				}
+				return failed(run(cmd.Context(), s, store, at, settings.Duration("mini.backup.keep")))
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&create, "new", false, "begin a new backup if the place is empty")
+	cmd.Flags().BoolVar(&withoutKeys, "without-keys", false, "do without the keys of server-side encryption")
+	return cmd
+}
+
+// withStore connects to the store, and calls f with it and the address of its first om.
+func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, om string) error) error {
+	addresses, key, err := s.OMs("")
+	if err != nil {
+		return err
+	}
+	_, disconnect, err := s.Connect(ctx, addresses, key) // it says at once if no store runs
+	if err != nil {
+		return err
+	}
+	network := rpc.ClientOptions{Key: key}
+	om, err := omclient.New(addresses, omclient.Options{RPC: network})
+	if err := errors.Join(err, disconnect()); err != nil {
+		return err
+	}
+	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
+	c := client.New(om, nodes, client.DefaultConfig())
+	return cmp.Or(f(backup.Store{Client: c, OMs: backup.Sources(om.OMs())}, addresses[0]),
+		errors.Join(c.Close(), nodes.Close(), om.Close()))
+}
+
+// encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine.
+func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
+	keys, err := backup.EncryptionKeys(settings)
+	stores := discovery.Find(s.Running)
+	i := slices.IndexFunc(stores, func(r discovery.Store) bool { return cli.SameOM(r.OM, om) })
+	if keys != nil || err != nil || i < 0 {
+		return keys, err
+	}
+	if keys, err = os.ReadFile(filepath.Join(stores[i].Data, disks.SSEKey)); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return keys, err
+}
+
+func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, keep time.Duration) error {
+	w, err := backup.NewWriter(ctx, store, at, keep)
+	if err != nil {
+		return err
+	}
+	bar := cli.NewProgress(s.Err, -1, "backing up")
+	defer bar.Close()
+	defer ticks.Start(200*time.Millisecond, func(time.Time) {
+		sent, _ := w.Progress()
+		bar.Set(int64(sent))
+	})()
+	var total uint64
+	for attempt := 1; ; attempt++ {
+		var c backup.Checked
+		err := w.Round(ctx)
+		if sent, _ := w.Progress(); err == nil {
+			total += sent
+			c, err = w.Check(ctx)
+		}
+		for _, damage := range c.Damage {
+			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older points may be incomplete.\n", damage)
+			err = damage
+		}
+		switch again := errors.Is(err, place.ErrDamaged) || errors.Is(err, backup.ErrUnreadable); {
+		case err == nil:
+			bar.Close()
+			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,
+				humanize.IBytes(total))
+		case !again || attempt == attempts:
+			return err
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// BackupState returns what a backup of the whole store, or its restore, has to know.
+func (c *Client) BackupState(ctx context.Context, req *ompb.GetBackupState) (*ompb.BackupState, error) {
+	resp, err := c.submit(ctx, ompb.New(req))
+	return resp.GetBackupState(), err
+}
+
+// ResumeAfterRestore lets a restored store act on its own. After a trial restore, it begins to fill its disks.
+func (c *Client) ResumeAfterRestore(ctx context.Context) error {
+	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
+	if err == nil && state.Trial {
+		err = c.SetNodeState(ctx, ompb.BackupNode, string(ompb.Decommissioning), time.Time{})
+	}
+	if err == nil {
+		_, err = c.submitOnce(ctx, ompb.New(&ompb.ResumeAfterRestore{}))
+	}
+	return err
+}
+
+// KeepBlocks asks om, until ctx ends, not to delete blocks if they are freed. kept is BackupState.KeptNs.
+func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
+	c.keep(ctx, blocks, kept)
+}
+
+// ContainerReader reads the blocks of a container by their ids. It is not safe for concurrent use. In secure mode, it
+// works until its block token expires.
+type ContainerReader struct {
+	ID       uint64
+	token    []byte
+	replicas *ompb.Replicas
+	fetcher  fetcher
+}
+
+// ReadContainer looks up the datanodes of a container.
+func (c *Client) ReadContainer(ctx context.Context, id uint64) (*ContainerReader, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.ListContainerBlocks{Container: id, Limit: 1}))
+	page := resp.GetContainerBlocks()
+	return &ContainerReader{ID: id, token: page.GetToken(), fetcher: fetcher{c: c},
+		replicas: &ompb.Replicas{Nodes: page.GetNodes(), Encoding: page.GetContainer().Stripes().Encoding()}}, err
+}
+
+// ReadAt fills dst with bytes of a block, which are verified against its length and CRC32C. off must be a multiple of
+// 4 MiB. It returns the CRC32C of each 256 KiB of the whole block.
+func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc uint32, dst []byte,
+	off uint64) ([]uint32, error) {
+	f, block := &r.fetcher, &commonpb.Block{Id: &commonpb.BlockID{Container: r.ID, Local: local},
+		BlockLength: length, Crc32C: crc, Token: r.token}
+	f.block, f.list, f.stripes, f.tried = block, nil, nil, true // a read of the file would not set the list
+	for len(dst) > 0 {
+		n := min(len(dst), f.c.chunks.largeSize)
+		ch, err := f.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: off + uint64(n)})
+		if err != nil {
+			return nil, err
+		}
+		copy(dst, ch.data)
+		ch.release()
+		dst, off = dst[n:], off+uint64(n)
+	}
+	switch {
+	case f.stripes != nil:
+		return f.stripes.Sums(ctx)
+	case f.list == nil || f.list.unit != usualUnit:
+		return nil, ozerr.New(ozerr.Internal, "the datanode has sent no checksums of 256 KiB")
+	}
+	return f.list.sums, nil
+}

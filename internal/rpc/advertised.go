@@ -1,0 +1,28 @@
+package rpc
+
+import (
+	"context"
+	"net"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// Advertised returns the host:port at which others reach a listener. If that listens on all interfaces, the host is
+// the local address of the route to one of the peers.
+func Advertised(ctx context.Context, listener string, peers []string) (string, error) {
+	host, port, _ := net.SplitHostPort(listener) // an address of a net.Listener
+	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
+		return listener, nil
+	}
+	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of an om"))
+	for _, peer := range peers {
+		var d net.Dialer
+		c, err := d.DialContext(ctx, "udp", peer) // sends nothing
+		if err != nil {
+			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to om %s", peer)
+			continue
+		}
+		return net.JoinHostPort(c.LocalAddr().(*net.UDPAddr).IP.String(), port), c.Close()
+	}
+	return "", last
+}

@@ -1,0 +1,25 @@
+package local
+
+import (
+	"net"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/conf"
+)
+
+// startBackup starts the backup of the whole store, and serves it during a restore. settings are the gateway's.
+func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
+	cfg, err := backup.FromConf(settings)
+	if err != nil {
+		return err
+	}
+	if !settings.IsSet("mini.backup.address") {
+		cfg.Address = net.JoinHostPort(c.opts.Host, "0")
+	}
+	cfg.AdminKey, cfg.OMAddresses = adminKey, []string{c.OMAddress()}
+	s := backup.Start(cfg, c.client, backup.Sources([]client.Submitter{c.om}), c.log("backup"))
+	c.nodes.backup.Store(new(client.Blocks(s)))
+	c.parts = append(c.parts, s.Close)
+	return nil
+}

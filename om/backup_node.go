@@ -1,0 +1,132 @@
+// While a store is restored from a backup of the whole store, the backup is a datanode that is being decommissioned.
+// A gateway serves its blocks (see backup/DESIGN.md), and om makes up its heartbeats.
+
+package om
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// backupSilence is how long the gateway that serves the backup may be silent before another takes its place.
+	backupSilence = 5 * time.Second
+	// backupReports is how often the containers that are only in the backup are looked up.
+	backupReports = 3 * time.Second
+)
+
+// backupNode is what the leader knows of the backup during a restore.
+type backupNode struct {
+	mu      ticks.Mutex
+	address string
+	heard   time.Time // from the gateway at that address
+	trouble string    // of the last gateway that could not serve it
+
+	counted time.Time
+	reports []*dnpb.ContainerReport
+}
+
+// backupState answers GetBackupState.
+func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetBackupState) (*ompb.BackupState, error) {
+	b := &t.backup
+	if err := b.mu.LockContext(ctx); err != nil {
+		return nil, ozerr.Ended(ctx, "waiting for the state of the restore")
+	}
+	defer b.mu.Unlock()
+	node := t.nodes.Get(ompb.BackupNode)
+	out := &ompb.BackupState{Cluster: t.identity.Cluster, Recovery: t.identity.Recovery, Restoring: node != nil,
+		Trial: node.State() == ompb.InMaintenance, KeptNs: int64(s.cfg.Blocks.DeleteGrace)}
+	if req.WantSecretKey {
+		out.SecretKey = s.secret
+	}
+	recount := out.Restoring && time.Since(b.counted) > backupReports
+	err := s.node.View(func(tx *table.Txn) error {
+		if out.Restore = table.Restore.Get(tx, nil); recount {
+			b.reports, b.counted = containersInBackup(tx), time.Now()
+		}
+		return tx.Err()
+	})
+	if err != nil || !out.Restoring {
+		return out, err
+	}
+	if len(b.reports) == 0 && node.State() == ompb.Decommissioned {
+		out.Restoring = false
+		return out, s.endRestore(ctx, t)
+	}
+	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
+		b.address, b.heard = req.Address, time.Now()
+		err = s.backupHeartbeat(ctx, t)
+	}
+	if req.Address != "" || req.Error != "" {
+		b.trouble = req.Error
+	}
+	if out.Trouble = b.trouble; time.Since(b.heard) > backupSilence {
+		out.Trouble = cmp.Or(b.trouble, "no gateway serves the backup: start one with mini.backup.from and the password")
+	}
+	for _, r := range b.reports {
+		out.BytesLeft += r.UsedBytes
+	}
+	return out, err
+}
+
+// containersInBackup returns what the backup would report. The restore has written the sizes into the rows.
+func containersInBackup(tx *table.Txn) (reports []*dnpb.ContainerReport) {
+	for _, c := range table.Containers.Scan(tx, nil, nil) {
+		if c.InBackup() {
+			reports = append(reports, &dnpb.ContainerReport{Id: c.Id, State: dnpb.ContainerState_CLOSED,
+				UsedBytes: c.UsedBytes, Blocks: c.Blocks})
+		}
+	}
+	return reports
+}
+
+// backupHeartbeat reports for the backup, and answers its orders. Nothing has to be deleted from a backup, and nothing
+// in it can be repaired.
+func (s *Server) backupHeartbeat(ctx context.Context, t *leaderState) error {
+	hb := &dnpb.Heartbeat{
+		Node:      &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: t.backup.address},
+		ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery, FullReport: true, Containers: t.backup.reports,
+	}
+	for _, o := range t.orders.Pending(ompb.BackupNode, time.Now(), 1000) {
+		if o.GetDeleteBlocks() != nil {
+			hb.DoneOrders = append(hb.DoneOrders, o.Id)
+		} else {
+			hb.FailedOrders = append(hb.FailedOrders,
+				&dnpb.OrderFailure{Id: o.Id, Code: string(ozerr.NotSupported), Reason: "a backup is only read"})
+		}
+	}
+	_, err := s.leaderHeartbeat(ctx, hb)
+	return err
+}
+
+// endRestore forgets the backup, which no container needs any more.
+func (s *Server) endRestore(ctx context.Context, t *leaderState) error {
+	if _, err := s.node.Change(ctx, ompb.New(&ompb.ForgetNode{Node: ompb.BackupNode})); err != nil {
+		return err
+	}
+	t.repair.NodeForgotten(ompb.BackupNode)
+	s.log.Info().Msg("the restore is finished: no object is read from the backup any more")
+	return nil
+}
+
+// justRestored reports whether the backup is the only datanode. Then there is none to adopt.
+func (s *Server) justRestored() bool {
+	only, _ := raftnode.Read(s.node, func(tx *table.Txn) (only bool) { // false after an error
+		for id := range table.Nodes.Scan(tx, nil, nil) {
+			if only = string(id) == ompb.BackupNode; !only {
+				break
+			}
+		}
+		return only
+	})
+	return only
+}

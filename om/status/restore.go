@@ -1,0 +1,42 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func restoring(f *Facts) *ompb.Problem {
+	b := f.Backup
+	switch all := b.GetRestore().GetBytes(); {
+	case !b.GetRestoring():
+		return nil
+	case b.Trouble != "":
+		return problem(ompb.Problem_ERROR, "The backup cannot be read",
+			"The store is being restored, and objects that are not on its disks yet cannot be read.",
+			"Remove the cause. The restore then goes on by itself.", []string{b.Trouble})
+	case b.Trial:
+		return problem(ompb.Problem_WARNING, "This is a trial restore",
+			"Objects are read from the backup, and are not copied to the disks.",
+			`Delete this store when you are done. To keep it instead, run "ozone backup resume".`, nil)
+	default:
+		return problem(ompb.Problem_WARNING, "The store is being restored",
+			fmt.Sprintf("%s of %s are on the disks. The rest is read from the backup when it is needed.",
+				humanize.IBytes(all-min(all, b.BytesLeft)), humanize.IBytes(all)),
+			`Keep the backup reachable. "ozone backup wait" shows the progress.`, nil)
+	}
+}
+
+func paused(f *Facts) *ompb.Problem {
+	r := f.Backup.GetRestore()
+	if !r.GetPaused() || f.Backup.Trial {
+		return nil
+	}
+	return problem(ompb.Problem_WARNING, "The store is paused after its restore",
+		"It has the state of "+time.Unix(0, r.TimeNs).UTC().Format(time.RFC3339)+". It makes no backups, "+
+			"replicates nothing, sends no events and applies no lifecycle rules.",
+		`Check its lifecycle rules, and make sure that the original is stopped. Then run "ozone backup resume".`, nil)
+}
