@@ -2,7 +2,6 @@ package backup
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"os"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
 // Config holds the settings of the backup.
@@ -22,24 +22,24 @@ type Config struct {
 	// Address is where the blocks of the backup are served during a restore.
 	Address string `conf:"mini.backup.address"`
 
-	EncryptionKeys []byte            // see Store
-	AdminKey       []byte            // nil in open mode
-	OMAddresses    []string          // to find this machine's address, if Address names none
-	Transport      http.RoundTripper // nil: the default one
+	AdminKey    []byte   // nil in open mode
+	OMAddresses []string // to find this machine's address, if Address names none
+
+	// For tests; the zero values stand for the defaults.
+	Network   rpc.Network
+	Transport http.RoundTripper
+	PackSize  uint64
 }
 
 // FromConf reads the settings.
-func FromConf(c *conf.Config) (cfg Config, err error) {
+func FromConf(c *conf.Config) (cfg Config) {
 	c.Fill(&cfg)
-	if cfg.From = cmp.Or(cfg.From, cfg.To); cfg.From != "" && cfg.Password == "" {
-		return cfg, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
-	}
-	cfg.EncryptionKeys, err = EncryptionKeys(c)
-	return cfg, err
+	cfg.From = cmp.Or(cfg.From, cfg.To)
+	return cfg
 }
 
 // Place returns the options for the backup at an address.
-func (c *Config) Place(address string) place.Options {
+func (c Config) Place(address string) place.Options {
 	return place.Options{Address: address, Password: c.Password, Transport: c.Transport}
 }
 

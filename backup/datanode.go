@@ -76,7 +76,8 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 	id, from := req.GetBlock(), req.Offset/unit*unit
 	at, found := d.catalog.find(id.GetContainer(), id.GetLocal(), from/pieceSize)
 	if !found || req.Shard != 0 {
-		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(), id.GetLocal())
+		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
+			id.GetLocal())
 	}
 	to := min((req.Offset+min(req.Length, maxRead)+unit-1)/unit*unit, at.blockLength, from+maxRead)
 	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: at.blockLength, Unit: unit}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -177,8 +178,7 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loade
 	if l.Files != nil && l.Point == last {
 		return l, nil
 	}
-	folder, _, _ := strings.Cut(strings.TrimPrefix(last.Name(), pointsFolder), "/")
-	err := fmt.Errorf("%s/%s%s/%06d-* is %w", at, pointsFolder, folder, min(len(l.Files), last.number), place.ErrDamaged)
+	err := fmt.Errorf("%s/%s/%06d-* is %w", at, path.Dir(last.Name()), min(len(l.Files), last.number), place.ErrDamaged)
 	if l.Files == nil {
 		return nil, err
 	}

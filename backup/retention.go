@@ -16,11 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-const (
-	// tinyPack is the size below which packs are joined, if there are at least tinyPacks.
-	tinyPack  = 1 << 20
-	tinyPacks = 16
-)
+// tinyPacks is how many packs of less than a megabyte there must be before they are joined.
+const tinyPacks = 16
 
 // retire returns the packs that a base with these blocks leaves out: those without a needed piece, and those whose
 // pieces are better sent again from the store. That is so if a pack is tiny or a third dead, and at the latest when it
@@ -28,7 +25,7 @@ const (
 //
 // After a failed round nothing is sent again, because the store may have lost a block that only the backup has.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time) map[*backuppb.Pack]bool {
-	live, tiny := map[*backuppb.Pack]uint64{}, 0
+	live, tiny, tinyPack := map[*backuppb.Pack]uint64{}, 0, w.packSize/24
 	for _, page := range pages {
 		blocks := page.Blocks()
 		for at := range w.catalog.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {

@@ -87,7 +87,7 @@ func (w *Writer) sendBlocks(ctx context.Context, c chain, pages []ombackup.Block
 	for range packers {
 		g.Go(func() error { return s.sendPacks(ctx, plans) })
 	}
-	for plan := range planPacks(lacking) {
+	for plan := range planPacks(lacking, w.packSize) {
 		select {
 		case plans <- plan:
 			continue
@@ -131,12 +131,12 @@ func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept 
 }
 
 // planPacks returns the pieces for one pack after the other.
-func planPacks(pieces iter.Seq[wanted]) iter.Seq[[]wanted] {
+func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 	return func(yield func([]wanted) bool) {
 		var plan []wanted
 		var size uint64
 		for p := range pieces {
-			if size+p.stored() > packSize || len(plan) == packPieces {
+			if (size > 0 && size+p.stored() > limit) || len(plan) == packPieces {
 				if !yield(plan) {
 					return
 				}

@@ -1,10 +1,10 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -100,7 +100,7 @@ func (s *Service) servePoint(ctx context.Context, name string) error {
 // listen answers the reads of datanodes and other gateways. In secure mode only holders of the admin key can connect,
 // and block tokens are not checked.
 func (s *Service) listen(ctx context.Context) (address string, stop func(), err error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.cfg.Address)
+	l, err := cmp.Or[rpc.Network](s.cfg.Network, rpc.TCP{}).Listen(s.cfg.Address)
 	if err != nil {
 		return "", nil, fmt.Errorf("mini.backup.address: %w", err)
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/client"
-	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -41,8 +40,10 @@ type Service struct {
 }
 
 // Start starts what the settings ask for, which may be nothing.
-func Start(cfg Config, c *client.Client, oms []ombackup.Source, log zerolog.Logger) *Service {
-	store := Store{Client: c, OMs: oms, EncryptionKeys: cfg.EncryptionKeys}
+func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
+	if cfg.From != "" && cfg.Password == "" {
+		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{cfg: cfg, store: store, log: log, stop: stop}
 	if cfg.From != "" {
@@ -57,7 +58,7 @@ func Start(cfg Config, c *client.Client, oms []ombackup.Source, log zerolog.Logg
 			}
 		})
 	}
-	return s
+	return s, nil
 }
 
 // Close stops the service. A round that is under way is given up.
@@ -87,32 +88,39 @@ func (s *Service) backUp(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// step makes a point, and checks the backup if that is due.
+// step checks the backup if that is due, and makes a point.
 func (s *Service) step(ctx context.Context) error {
 	w, err := s.open(ctx)
 	if err != nil {
 		return err
+	}
+	var checked error
+	if w.CheckDue() {
+		if checked = s.check(ctx, w); errors.Is(checked, errOtherWriter) {
+			s.writer.Store(nil) // every further step finds that out again
+			return checked
+		}
 	}
 	began := time.Now()
 	if err := w.Round(ctx); err != nil {
 		return err
 	}
 	s.note(func() { s.complete = began })
-	if !w.CheckDue() {
+	return checked
+}
+
+func (s *Service) check(ctx context.Context, w *Writer) error {
+	c, err := w.Check(ctx)
+	if err != nil {
+		return err
+	}
+	if len(c.Damage) == 0 {
+		s.note(func() { s.verified, s.oldest = time.Now(), c.Oldest })
 		return nil
 	}
-	c, err := w.Check(ctx)
-	switch {
-	case errors.Is(err, errOtherWriter):
-		s.writer.Store(nil) // every further step finds that out again
-	case err == nil && len(c.Damage) > 0:
-		s.note(func() { s.damage = fmt.Sprintf("damage was found on %s", time.Now().UTC().Format(time.DateOnly)) })
-		err = fmt.Errorf("%w; %d such files are replaced in the next round, but older points may be incomplete",
-			c.Damage[0], len(c.Damage))
-	case err == nil:
-		s.note(func() { s.verified, s.oldest = time.Now(), c.Oldest })
-	}
-	return err
+	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
+	return fmt.Errorf(`%w; new points do without such files (%d), and "ozone backup verify" says which older ones `+
+		"are incomplete", c.Damage[0], len(c.Damage))
 }
 
 func (s *Service) open(ctx context.Context) (*Writer, error) {
@@ -123,7 +131,7 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := NewWriter(ctx, s.store, at, s.cfg.Keep)
+	w, err := NewWriter(ctx, s.store, at, s.cfg)
 	if err != nil {
 		return nil, err
 	}

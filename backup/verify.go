@@ -29,8 +29,13 @@ type Checked struct {
 	Oldest time.Time // of the points that remain
 }
 
-// CheckDue reports whether Check has not run for a day, or for a quarter of the time for which points are kept.
-func (w *Writer) CheckDue() bool { return time.Since(w.verified).Abs() > min(day, w.keep/4) }
+// CheckDue reports whether Check should run before the next round: once a day, and before a chain ends because of its
+// age. If points are kept for less than four days, a quarter of that time takes the place of the day.
+func (w *Writer) CheckDue() bool {
+	period := min(day, w.keep/4)
+	ends := time.Since(w.last.chain.start.time()) >= period && w.verified.Before(w.last.Time)
+	return w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
+}
 
 // Check verifies the newest point, which Round must have made: that all its files exist, that its metadata can be
 // read, and a sample of its packs. If nothing is damaged, it prunes the backup.
@@ -77,7 +82,7 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		return c, nil
 	}
 	if points, err = w.prune(ctx, points, files); err == nil {
-		w.verified, c.Oldest = time.Now(), slices.MinFunc(points, func(a, b Point) int { return a.Time.Compare(b.Time) }).Time
+		w.verified, c.Oldest = time.Now(), points[0].Time
 	}
 	return c, err
 }
@@ -134,11 +139,12 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		if l == nil {
 			continue
 		}
-		found, err := verifyFiles(ctx, at, slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
+		files := slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
 			known := read[f.Name]
 			read[f.Name] = true
 			return known
-		}), func(n int) { v.Bytes += uint64(n); progress(n) })
+		})
+		found, err := verifyFiles(ctx, at, files, func(n int) { v.Bytes += uint64(n); progress(n) })
 		if err != nil {
 			return v, err
 		}

@@ -47,9 +47,10 @@ func Sources[OM ombackup.Source](oms []OM) (all []ombackup.Source) {
 
 // Writer adds points to a backup. Only Progress may be called while another method runs.
 type Writer struct {
-	store Store
-	at    *place.Place
-	keep  time.Duration
+	store    Store
+	at       *place.Place
+	keep     time.Duration
+	packSize uint64
 
 	locks    bool     // the place has object lock
 	catalog  *Catalog // all packs that the next point may use
@@ -65,9 +66,9 @@ type Writer struct {
 	sent, needed atomic.Uint64
 }
 
-// NewWriter reads what a backup already has. Points are kept for keep.
-func NewWriter(ctx context.Context, store Store, at *place.Place, keep time.Duration) (w *Writer, err error) {
-	w = &Writer{store: store, at: at, keep: keep, catalog: NewCatalog(nil)}
+// NewWriter reads what a backup already has.
+func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
+	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize), catalog: NewCatalog(nil)}
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}

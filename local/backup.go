@@ -10,7 +10,8 @@ import (
 
 // startBackup starts the backup of the whole store, and serves it during a restore. settings are the gateway's.
 func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
-	cfg, err := backup.FromConf(settings)
+	cfg := backup.FromConf(settings)
+	keys, err := backup.EncryptionKeys(settings)
 	if err != nil {
 		return err
 	}
@@ -18,7 +19,11 @@ func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
 		cfg.Address = net.JoinHostPort(c.opts.Host, "0")
 	}
 	cfg.AdminKey, cfg.OMAddresses = adminKey, []string{c.OMAddress()}
-	s := backup.Start(cfg, c.client, backup.Sources([]client.Submitter{c.om}), c.log("backup"))
+	store := backup.Store{Client: c.client, OMs: backup.Sources([]client.Submitter{c.om}), EncryptionKeys: keys}
+	s, err := backup.Start(cfg, store, c.log("backup"))
+	if err != nil {
+		return err
+	}
 	c.nodes.backup.Store(new(client.Blocks(s)))
 	c.parts = append(c.parts, s.Close)
 	return nil

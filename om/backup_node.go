@@ -58,19 +58,22 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if err != nil || !out.Restoring {
 		return out, err
 	}
-	if len(b.reports) == 0 && node.State() == ompb.Decommissioned {
+	if len(b.reports) == 0 {
 		out.Restoring = false
 		return out, s.endRestore(ctx, t)
 	}
 	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
+		returns := time.Since(b.heard) > backupSilence
 		b.address, b.heard = req.Address, time.Now()
-		err = s.backupHeartbeat(ctx, t)
+		if err = s.backupHeartbeat(ctx, t); returns {
+			t.repair.RunSoon()
+		}
 	}
 	if req.Address != "" || req.Error != "" {
 		b.trouble = req.Error
 	}
 	if out.Trouble = b.trouble; time.Since(b.heard) > backupSilence {
-		out.Trouble = cmp.Or(b.trouble, "no gateway serves the backup: start one with mini.backup.from and the password")
+		out.Trouble = cmp.Or(b.trouble, "no gateway serves the backup: set OZONE_BACKUP_FROM and the password")
 	}
 	for _, r := range b.reports {
 		out.BytesLeft += r.UsedBytes

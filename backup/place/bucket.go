@@ -138,11 +138,13 @@ func (b *s3Bucket) remove(ctx context.Context, name string) error {
 		}
 	})
 	for i := 0; i < len(ids) && err == nil; i++ {
-		if err = b.s3.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{VersionID: ids[i]}); err == nil {
+		err = b.s3.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{VersionID: ids[i]})
+		if err == nil {
 			continue
 		}
 		// Stores have different errors for a locked version.
-		if _, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, ids[i]); until != nil {
+		if _, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, ids[i]); until != nil &&
+			until.After(time.Now().Add(-time.Minute)) {
 			return errLocked
 		}
 	}

@@ -98,13 +98,15 @@ func (m *metadata) Read(b []byte) (n int, err error) {
 		if len(m.points) == 0 {
 			return 0, io.EOF
 		}
-		if p := m.points[0]; m.file == len(p.Metadata) {
+		p := m.points[0]
+		if m.file == len(p.Metadata) {
 			m.rest, m.points, m.file = p.MetadataEnd, m.points[1:], 0
-		} else if m.rest, err = m.at.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err == nil {
-			m.file++
-		} else {
+			continue
+		}
+		if m.rest, err = m.at.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err != nil {
 			return 0, err
 		}
+		m.file++
 	}
 	n = copy(b, m.rest)
 	m.rest = m.rest[n:]

@@ -48,7 +48,7 @@ func open(ctx context.Context, s *cli.Session, address string) (*place.Place, []
 	if err != nil {
 		return nil, nil, err
 	}
-	at, err := place.Open(ctx, place.Options{Address: address, Password: settings.String("mini.backup.password")}, false)
+	at, err := place.Open(ctx, backup.FromConf(settings).Place(address), false)
 	if err != nil {
 		return nil, nil, failed(err)
 	}

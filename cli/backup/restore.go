@@ -104,7 +104,8 @@ func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *
 		return nil, nil, err
 	}
 	oldest := points[0]
-	if points = slices.DeleteFunc(points, func(p backup.Point) bool { return ok && p.Time.After(limit) }); len(points) == 0 {
+	points = slices.DeleteFunc(points, func(p backup.Point) bool { return ok && p.Time.After(limit) })
+	if len(points) == 0 {
 		return nil, nil, ozerr.New(ozerr.InvalidArgument, "the oldest point is from %s", timeOf(oldest))
 	}
 	point, damage, err := backup.Newest(ctx, at, points)
@@ -220,14 +221,16 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
 		address = scheme + "://KEY:SECRET@" + rest
 	}
+	const start = "Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n"
 	setting := "OZONE_BACKUP_TO"
 	if r.Trial {
 		setting = "OZONE_BACKUP_FROM"
 	}
-	b.WriteString("\nThe backup has no settings, and no keys that are kept in Vault. Keep OZONE_BACKUP_PASSWORD set, and\n")
+	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")
 	switch {
 	case r.folders == nil:
-		fmt.Fprintf(&b, "start this om, then empty datanodes and other oms, and gateways with\n\n  %s=%s\n", setting, address)
+		fmt.Fprintf(&b, "Start this om, then empty datanodes and other oms, and gateways with\n\n"+
+			"  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, address)
 		if base.EncryptionKeys != nil {
 			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
 		}
@@ -235,9 +238,9 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 			fmt.Fprintf(&b, "\nThe om creates a new admin.key for all servers. Other oms also need its secret.key.\n")
 		}
 	case base.Secure || len(r.folders) > 1:
-		fmt.Fprintf(&b, "start the store:\n\n  %s=%s ozone server %s\n", setting, address, strings.Join(folders, " "))
+		fmt.Fprintf(&b, start, setting, address, "server "+strings.Join(folders, " "))
 	default:
-		fmt.Fprintf(&b, "start the store:\n\n  %s=%s ozone local run --data-dir %s\n", setting, address, folders[0])
+		fmt.Fprintf(&b, start, setting, address, "local run --data-dir "+folders[0])
 	}
 	if !r.Trial {
 		b.WriteString("\nWhen you have checked it, and the original is gone for good, run \"ozone backup resume\".\n")

@@ -53,15 +53,15 @@ mini.backup.keep (30 days). An interrupted run continues where it was.
 					return failed(err)
 				}
 				if store.EncryptionKeys == nil && !withoutKeys {
-					return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here. "+
-						"Name them with -D ozone.s3g.sse.key.file=FILE, or add --without-keys if the gateways have none")
+					return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here: "+
+						"name them with -D ozone.s3g.sse.key.file=FILE, or add --without-keys if there are none")
 				}
-				at, err := place.Open(cmd.Context(),
-					place.Options{Address: args[0], Password: settings.String("mini.backup.password")}, create)
+				cfg := backup.FromConf(settings)
+				at, err := place.Open(cmd.Context(), cfg.Place(args[0]), create)
 				if err != nil {
 					return failed(err)
 				}
-				return failed(run(cmd.Context(), s, store, at, settings.Duration("mini.backup.keep")))
+				return failed(run(cmd.Context(), s, store, at, cfg))
 			})
 		},
 	}
@@ -105,8 +105,8 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	return keys, err
 }
 
-func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, keep time.Duration) error {
-	w, err := backup.NewWriter(ctx, store, at, keep)
+func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {
+	w, err := backup.NewWriter(ctx, store, at, cfg)
 	if err != nil {
 		return err
 	}

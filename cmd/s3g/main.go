@@ -61,11 +61,15 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 		return nil, errors.Join(err, g.Close())
 	}
 	g.parts = append(g.parts, g.Server.Close)
-	b, err := backup.FromConf(c)
+	settings, source := backup.FromConf(c), backup.Store{Client: store, OMs: backup.Sources(om.OMs())}
+	settings.AdminKey, settings.OMAddresses = cfg.AdminKey, oms
+	if source.EncryptionKeys, err = backup.EncryptionKeys(c); err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	b, err := backup.Start(settings, source, log)
 	if err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
-	b.AdminKey, b.OMAddresses = cfg.AdminKey, oms
-	g.parts = append(g.parts, backup.Start(b, store, backup.Sources(om.OMs()), log).Close)
+	g.parts = append(g.parts, b.Close)
 	return g, nil
 }

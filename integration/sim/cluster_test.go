@@ -19,6 +19,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
@@ -61,6 +62,7 @@ type cluster struct {
 	changeOM      func(*om.Config)  // nil: none
 	changeGateway func(*s3g.Config) // likewise
 	replicates    bool              // gateways that start send changes to targets
+	backup        backup.Config     // of the gateways
 
 	dirs    map[string]string // of the oms
 	disks   map[string]*disk  // of the datanodes
@@ -234,6 +236,11 @@ func (c *cluster) startGateway(name string, p *process) {
 		cancel()
 		return server.Shutdown(context.Background())
 	})
+	settings := c.backup
+	settings.Network, settings.Address, settings.AdminKey = p.network, ":9860", c.adminKey
+	b, err := backup.Start(settings, backup.Store{Client: store, OMs: backup.Sources(leader.OMs())}, c.log(name))
+	c.must(err)
+	p.parts = append(p.parts, b.Close)
 }
 
 // newClient returns a client like that of the command line, on a machine of its own.

@@ -11,7 +11,7 @@ import (
 // the local address of the route to one of the peers.
 func Advertised(ctx context.Context, listener string, peers []string) (string, error) {
 	host, port, _ := net.SplitHostPort(listener) // an address of a net.Listener
-	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
+	if ip := net.ParseIP(host); host != "" && !ip.IsUnspecified() {
 		return listener, nil
 	}
 	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of an om"))

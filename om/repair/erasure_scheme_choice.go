@@ -106,7 +106,7 @@ func (s *survey) roomOn(nodes []fleet.Candidate, enough func([]fleet.Candidate) 
 func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	g := evaluation.Goal{
 		Scheme: c.Scheme(), Upgrading: s.upgrading, Converting: s.conversions[c.Info.Id],
-		Young: s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) < s.cfg.EncodeAfter,
+		Young: s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) < s.cfg.EncodeAfter && !c.Info.InBackup(),
 	}
 	var list []wish
 	list, g.Unknown = s.wishesOf(c.Info)

@@ -89,7 +89,8 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		return s
 	}
 	for _, check := range []check{
-		restoring, paused, missingObjects, lostContainers, massChanges, writable, symptom(deadDatanodes), symptom(failedDisks), fullDisks,
+		restoring, paused,
+		missingObjects, lostContainers, massChanges, writable, symptom(deadDatanodes), symptom(failedDisks), fullDisks,
 		underReplicated,
 		shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,

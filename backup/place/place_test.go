@@ -1,0 +1,102 @@
+package place
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestEveryChangeIsNoticed(t *testing.T) {
+	dir := t.TempDir()
+	p, err := Open(t.Context(), Options{Address: dir, Password: "long enough"}, true)
+	must(t, err)
+	for _, size := range []int{0, 1, Segment - 1, Segment, Segment + 1, 3*Segment + 7} {
+		data := make([]byte, size)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+		for _, name := range []string{"a/file", "a/other"} {
+			must(t, p.Write(t.Context(), name, append(Buffer(size), data...), time.Time{}))
+		}
+		sizes, err := p.List(t.Context(), "a/")
+		must(t, err)
+		got, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"])
+		if err != nil || !bytes.Equal(got, data) {
+			t.Fatalf("%d bytes: got %d, %v", size, len(got), err)
+		}
+		last := int64(max(size-1, 0) / Segment)
+		if got, err = p.Read(t.Context(), "a/file", int64(size), last); err != nil || !bytes.Equal(got, data[last*Segment:]) {
+			t.Errorf("the last segment of %d bytes: %v", size, err)
+		}
+		path := filepath.Join(dir, "a", "file")
+		stored, _ := os.ReadFile(path)
+		other, _ := os.ReadFile(filepath.Join(dir, "a", "other"))
+		flipped := slices.Clone(stored)
+		flipped[len(flipped)/2] ^= 1
+		changes := map[string][]byte{"flipped": flipped, "replaced": other, "emptied": nil, "cut": stored[:len(stored)-1]}
+		if n := sealedSegment; len(stored) > 2*n {
+			changes["cut at a segment"] = stored[:2*n]
+			changes["reordered"] = slices.Concat(stored[n:2*n], stored[:n], stored[2*n:])
+		}
+		for how, content := range changes {
+			must(t, os.WriteFile(path, content, 0o600))
+			sizes, _ := p.List(t.Context(), "a/")
+			if _, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"]); !errors.Is(err, ErrDamaged) {
+				t.Errorf("%d bytes, %s: %v", size, how, err)
+			}
+		}
+		if size > 100 && bytes.Contains(stored, data[:32]) {
+			t.Errorf("%d bytes are stored as they are", size)
+		}
+	}
+}
+
+// A disk that is not mounted leaves an empty folder. It gets no files, and nothing in it counts as damaged.
+func TestUnmountedFolder(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "usb")
+	o := Options{Address: dir, Password: "long enough"}
+	p, err := Open(t.Context(), o, true)
+	must(t, err)
+	must(t, p.Write(t.Context(), "a/file", []byte("x"), time.Time{}))
+	must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
+	_, opened := Open(t.Context(), o, false)
+	_, read := p.ReadAll(t.Context(), "a/file", 1)
+	_, listed := p.List(t.Context(), "a/")
+	for _, err := range []error{opened, read, listed, p.Write(t.Context(), "a/new", []byte("x"), time.Time{})} {
+		if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "is its disk mounted?") {
+			t.Errorf("got %v", err)
+		}
+	}
+	if left, _ := os.ReadDir(dir); len(left) > 0 {
+		t.Errorf("%v were written", left)
+	}
+	must(t, os.Remove(dir+".away/key"))
+	if _, err := Open(t.Context(), Options{Address: dir + ".away", Password: o.Password}, true); err == nil {
+		t.Error("a backup that has lost its key got a new one")
+	}
+}
+
+func TestAddresses(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://id:se/cr@et+@s3.example.com/bucket/a/b/": "https://s3.example.com/bucket/a/b",
+		"http://localhost:9000/bucket":                    "http://localhost:9000/bucket",
+		"https://id:secret@s3.example.com":                "",
+		"s3://id:secret@bucket/prefix":                    "",
+	} {
+		b, err := openBucket(Options{Address: address})
+		if (want == "") != (err != nil) || (err == nil && b.String() != want) || (err != nil && strings.Contains(err.Error(), "secret")) {
+			t.Errorf("%s: %v, %v", address, b, err)
+		}
+	}
+}

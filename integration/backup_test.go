@@ -1,0 +1,212 @@
+package integration
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+)
+
+const backupPassword = "mini.backup.password=correct-horse"
+
+// photos is a user with a versioned bucket, which is what has to survive a fire.
+type photos struct {
+	t        *testing.T
+	secret   string
+	versions map[[2]string][]byte // by key and version id
+}
+
+func newPhotos(admin operator, endpoint string) *photos {
+	t := admin.t
+	secret := regexp.MustCompile(`awsSecret=(\S+)`).FindStringSubmatch(admin.run("s3 getsecret -u alice"))
+	p := &photos{t: t, secret: secret[1], versions: map[[2]string][]byte{}}
+	s3 := p.client(endpoint)
+	check(t, s3.MakeBucket(t.Context(), "photos", minio.MakeBucketOptions{}))
+	check(t, s3.EnableVersioning(t.Context(), "photos"))
+	return p
+}
+
+func (p *photos) client(endpoint string) *minio.Client {
+	s3, err := minio.New(strings.TrimPrefix(endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4("alice", p.secret, ""), Region: "us-east-1"})
+	check(p.t, err)
+	return s3
+}
+
+// add writes a version of each size, every other one encrypted.
+func (p *photos) add(endpoint string, sizes ...int) {
+	for i, size := range sizes {
+		content, o := make([]byte, size), minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: true}
+		_, _ = rand.NewChaCha8([32]byte{byte(len(p.versions))}).Read(content)
+		if i%2 == 1 {
+			o.ServerSideEncryption = encrypt.NewSSE()
+		}
+		info, err := p.client(endpoint).PutObject(p.t.Context(), "photos", fmt.Sprint(i), bytes.NewReader(content), int64(size), o)
+		check(p.t, err)
+		p.versions[[2]string{info.Key, info.VersionID}] = content
+	}
+}
+
+// check reads all versions, and the middle of each.
+func (p *photos) check(endpoint string) {
+	p.t.Helper()
+	s3, listed := p.client(endpoint), 0
+	for o := range s3.ListObjectsIter(p.t.Context(), "photos", minio.ListObjectsOptions{WithVersions: true}) {
+		check(p.t, o.Err)
+		listed++
+		whole := p.versions[[2]string{o.Key, o.VersionID}]
+		for _, from := range []int{len(whole) / 2, 0} {
+			get := minio.GetObjectOptions{VersionID: o.VersionID}
+			if from > 0 {
+				check(p.t, get.SetRange(int64(from), 0))
+			}
+			body, err := s3.GetObject(p.t.Context(), "photos", o.Key, get)
+			check(p.t, err)
+			if got, err := io.ReadAll(body); err != nil || !bytes.Equal(got, whole[from:]) {
+				p.t.Fatalf("%s from byte %d: %d of %d bytes, %v", o.Key, from, len(got), len(whole), err)
+			}
+		}
+	}
+	if listed != len(p.versions) {
+		p.t.Errorf("%d versions, want %d", listed, len(p.versions))
+	}
+}
+
+func (o operator) refuses(command, why string) {
+	o.t.Helper()
+	if out, err := o.try(command); err == nil || !strings.Contains(err.Error(), why) {
+		o.t.Errorf("ozone %s: %v; want %q\n%s", command, err, why, out)
+	}
+}
+
+// TestFireOnOneMachine follows docs/backup.md in secure mode: six disks are backed up to a folder and lost, and are
+// restored onto four.
+func TestFireOnOneMachine(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	usb := dir + "/usb"
+	start := func(folders string, settings ...string) (*localRun, operator) {
+		args := []string{"-D", "ozone.security.enabled=true", "-D", backupPassword, "-D", "mini.backup.interval=1s",
+			"-D", "hdds.heartbeat.interval=1s", "-D", "hdds.scm.replication.thread.interval=1s"}
+		for _, s := range settings {
+			args = append(args, "-D", s)
+		}
+		store := startLocal(t, dir+"/"+folders, args...)
+		first := dir + "/" + strings.Replace(strings.Replace(folders, "{1...6}", "1", 1), "{1...4}", "1", 1)
+		return store, newOperator(t, "--om", store.om, "-D", backupPassword, "-D", "ozone.admin.key.file="+first+"/admin.key",
+			"-D", "ozone.s3g.sse.key.file="+first+"/sse.key")
+	}
+	store, admin := start("old{1...6}", "mini.backup.to="+usb)
+	p := newPhotos(admin, store.endpoint)
+	p.add(store.endpoint, 20<<20+5, 9<<20, 0, 4<<10, 300<<10)
+	admin.awaitStatus("is its disk mounted?")
+	admin.refuses("backup run "+usb, "is its disk mounted?")
+	admin.run("backup run --new "+usb, "Backed up")
+	p.add(store.endpoint, 1, 100<<10)
+	admin.run("backup run "+usb, "Backed up")
+	admin.awaitStatus("Everything is fine", "Backup     complete up to")
+	store.kill()
+
+	offline := newOperator(t, "-D", backupPassword)
+	offline.run("backup verify "+usb, "can be restored")
+	newOperator(t, "-D", backupPassword+"x").refuses("backup restore "+usb+" "+dir+"/new", "the password is wrong")
+	offline.refuses("backup restore "+usb+" "+dir+"/old{1...6}", "only into empty folders")
+	offline.refuses("backup restore "+usb+" "+dir+"/new --at 2001-01-01T00:00", "the oldest point is from")
+	check(t, os.Rename(usb+"/packs", dir+"/packs"))
+	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "--incomplete")
+	offline.refuses("backup verify "+usb, "are damaged")
+	check(t, os.Rename(dir+"/packs", usb+"/packs"))
+
+	offline.run("backup restore "+usb+" "+dir+"/trial --trial", "7 versions")
+	store, admin = start("trial", "mini.backup.from="+usb)
+	p.check(store.endpoint)
+	admin.refuses("backup wait", "trial")
+	check(t, store.interrupt())
+
+	offline.run("backup restore "+usb+" "+dir+"/new{1...4}", "ozone server")
+	store, admin = start("new{1...4}", "mini.backup.to="+usb)
+	p.check(store.endpoint)
+	p.add(store.endpoint, 50<<10)
+	admin.awaitOutput("backup wait", "All objects are on the disks")
+	check(t, os.Rename(usb, usb+".away"))
+	p.check(store.endpoint)
+	check(t, os.Rename(usb+".away", usb))
+	admin.run("backup resume")
+	admin.awaitOutput("backup list "+usb, "of the store that was restored")
+}
+
+// TestFireInACluster loses a secure cluster with three oms, and restores it from a bucket with object lock onto
+// another. The bucket is in the real MinIO if that is installed.
+func TestFireInACluster(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	place := "http://vault:vault-secret@" + startVault(t) + "/vault/store"
+	options := func(name, omDir string) Options {
+		check(t, os.MkdirAll(filepath.Join(dir, name), 0o700))
+		return Options{Bin: programs(t), Dir: filepath.Join(dir, name), OMs: 3, Gateways: 2, Conf: map[string]string{
+			"ozone.security.enabled": "true", "ozone.admin.key.file": omDir + "/admin.key",
+			"ozone.om.s3.secret.key.file": omDir + "/secret.key", "ozone.s3g.sse.key.file": omDir + "/sse.key",
+			"mini.backup.to": place, "mini.backup.password": "correct-horse", "mini.backup.interval": "1s",
+			"mini.backup.address": "127.0.0.1:0", "hdds.scm.replication.thread.interval": "1s"}}
+	}
+	keys := t.TempDir()
+	for _, name := range []string{"admin.key", "secret.key"} {
+		check(t, os.WriteFile(keys+"/"+name, fmt.Appendf(nil, "%064x\n", rand.Uint64()), 0o600))
+	}
+	check(t, sse.CreateKeyFile(keys+"/sse.key"))
+	old := Start(t, options("old", keys))
+	admin := operatorOf(t, old)
+	p := newPhotos(admin, old.Endpoint)
+	p.add(old.Endpoint, 10<<20, 4<<10)
+	admin.awaitOutput("backup verify "+place, "10 MiB were read")
+	admin.awaitStatus("locked")
+	admin.run("backup run "+place, "Backed up")
+	old.Kill()
+
+	omDir := filepath.Join(dir, "new", "om1")
+	newOperator(t, "-D", backupPassword).run("backup restore "+place+" --id om1 --om-dir "+omDir, "2 versions")
+	check(t, os.WriteFile(omDir+"/admin.key", fmt.Appendf(nil, "%064x\n", rand.Uint64()), 0o600))
+	restored := Start(t, options("new", omDir))
+	admin = operatorOf(t, restored)
+	admin.await("the backup is served", func() bool {
+		status, err := admin.try("admin status")
+		return err == nil && !strings.Contains(status, "cannot be read")
+	})
+	p.check(restored.Endpoints[1])
+	admin.awaitOutput("backup wait", "All objects are on the disks")
+	p.check(restored.Endpoint)
+}
+
+// startVault starts a store with the bucket "vault", which has object lock, and returns its address.
+func startVault(t *testing.T) (address string) {
+	if program, err := exec.LookPath("minio"); err != nil {
+		address = strings.TrimPrefix(startLocal(t, t.TempDir()).endpoint, "http://")
+	} else {
+		ports, release, err := takePorts(1)
+		check(t, err)
+		t.Cleanup(release)
+		address = fmt.Sprint("127.0.0.1:", ports[0])
+		cmd := exec.CommandContext(t.Context(), program, "server", t.TempDir(), "--address", address)
+		cmd.Env = append(os.Environ(), "MINIO_ROOT_USER=vault", "MINIO_ROOT_PASSWORD=vault-secret", "MINIO_BROWSER=off", "MINIO_UPDATE=off")
+		check(t, cmd.Start())
+		t.Cleanup(func() { _ = cmd.Wait() }) // it is killed
+	}
+	s3, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("vault", "vault-secret", "")})
+	check(t, err)
+	newOperator(t).await("the vault has its bucket", func() bool {
+		return s3.MakeBucket(t.Context(), "vault", minio.MakeBucketOptions{ObjectLocking: true}) == nil
+	})
+	return address
+}

@@ -1,0 +1,392 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+type objects = map[string][32]byte
+
+// withBackup runs a test with a vault, and with a site that has one disk and makes backups.
+func withBackup(t *testing.T, locks bool, change func(*backup.Config), test func(*cluster, *vault)) {
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		v, c := newVault(t, locks), newSite(t, 1, 1<<30)
+		if c.backup = v.config(); change != nil {
+			change(&c.backup)
+		}
+		c.startSite()
+		c.createBucket(bucket.Bucket, "", 0)
+		test(c, v)
+	})
+}
+
+func (c *cluster) wantContents(got, want objects) {
+	c.t.Helper()
+	if !maps.Equal(got, want) {
+		c.t.Errorf("the objects differ; found %v, want %v", slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)))
+	}
+}
+
+// churn is one client that writes and deletes, and notes each state that the bucket has had.
+type churn struct {
+	states []objects
+	until  []time.Time // when the change that ends the state was acknowledged
+}
+
+func (h *churn) run(ctx context.Context, c *cluster, rng *rand.Rand, pause time.Duration) {
+	for h.states = []objects{{}}; ticks.Sleep(ctx, pause); h.until = append(h.until, time.Now()) {
+		next, key := maps.Clone(h.states[len(h.states)-1]), fmt.Sprint("key", rng.IntN(12))
+		if delete(next, key); rng.IntN(4) == 0 {
+			c.remove(key)
+		} else {
+			next[key] = c.store(key, []int{1, 4 << 10, 100 << 10, 700 << 10}[rng.IntN(4)])
+		}
+		h.states = append(h.states, next)
+	}
+}
+
+// check fails unless the objects are a state that the bucket had at about the time of the point.
+func (h *churn) check(t *testing.T, p backup.Point, got objects) {
+	t.Helper()
+	for i, state := range h.states {
+		// A follower may make the point, at a position that the leader had a little earlier.
+		current := i == len(h.until) || h.until[i].After(p.Time.Add(-20*time.Second))
+		if current && maps.Equal(state, got) {
+			return
+		}
+	}
+	t.Errorf("%s is no state that the bucket had then: %v", p.Name(), slices.Sorted(maps.Keys(got)))
+}
+
+// TestEveryPointRestores backs up three oms and five datanodes under faults, over a link that is slow, fails and loses
+// responses. Deleted blocks vanish within seconds, so they do during the rounds.
+func TestEveryPointRestores(t *testing.T) {
+	t.Parallel()
+	seed := max(*firstSeed, 1)
+	if *firstSeed == 0 {
+		seed += rand.Uint64N(1 << 32)
+	}
+	t.Log("seed", seed)
+	simnet.Run(t, func(t *testing.T) {
+		v, e := newVault(t, false), &episode{cluster: newCluster(t, seed), pace: pace{hurry: make(chan struct{})}}
+		e.createBucket(bucket.Bucket, "rs-2-2-1024k", 0)
+		e.stop(slices.Concat(gateways, oms)...)
+		e.backup, e.changeOM = v.config(), func(cfg *om.Config) { cfg.Blocks.DeleteGrace = 5 * time.Second }
+		e.backup.PackSize = 300 << 10
+		v.set(func() { v.rate, v.loses = 200e3, 8 })
+		e.start(servers...)
+		var history churn
+		ctx, stop := context.WithCancel(context.Background())
+		var writing sync.WaitGroup
+		writing.Go(func() { history.run(ctx, e.cluster, rand.New(rand.NewPCG(seed, 1)), 4*time.Second) })
+		for end := time.Now().Add(time.Duration(2+testenv.Cases(6)) * time.Minute); time.Now().Before(end); {
+			// The other faults need the clients of TestFaults.
+			if f := faults[e.rng.IntN(len(faults))]; !strings.Contains(f.name, "hands over") && !strings.Contains(f.name, "only one") {
+				e.note("%s", f.name)
+				v.set(func() { v.down = e.rng.IntN(4) == 0 })
+				f.strike(e)
+				e.heal()
+				v.set(func() { v.down = false })
+				e.start(servers...)
+				e.await("the cluster works again", recoveryLimit, e.healthy)
+				e.hold(time.Minute)
+			}
+		}
+		stop()
+		writing.Wait()
+		v.set(func() { v.rate, v.loses = 0, 0 })
+		e.awaitBackup(5 * time.Minute)
+		e.kill(servers...)
+		at, points := v.points()
+		e.note("%d changes, %d points", len(history.until), len(points))
+		for i, p := range points {
+			history.check(t, p, v.tryPoint(at, points[:i+1]))
+		}
+		c := v.restoreTo(newSite(t, 4, 1<<30), at, points, false)
+		c.awaitRestore(10 * time.Minute)
+		v.set(func() { v.down = true })
+		c.wantContents(c.contents(), history.states[len(history.states)-1])
+	})
+}
+
+// TestRestoreFits restores a store with 4+2 that is 70 % full onto equal disks, at 1 MB/s and with interruptions.
+func TestRestoreFits(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		const capacity = 24 << 20
+		v, c, want := newVault(t, false), newSite(t, 6, capacity), objects{}
+		c.backup = v.config()
+		c.startSite()
+		c.createBucket(bucket.Bucket, "rs-4-2-1024k", 0)
+		for size := 0; size < capacity*4*70/100; size += 17 << 19 {
+			want[fmt.Sprint(size)] = c.store(fmt.Sprint(size), 17<<19)
+		}
+		c.awaitBackup(3 * time.Minute)
+		c.close()
+		at, points := v.points()
+
+		point, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		o := restore.Options{Dir: v.newDir(), ID: "om1", Free: slices.Repeat([]uint64{capacity}, 4), Progress: func(int) {}}
+		if _, err := restore.Restore(v.ctx(), at, point, o); err == nil || !strings.Contains(err.Error(), "too small") {
+			t.Errorf("onto four of the disks: %v", err)
+		}
+		o.Free = slices.Repeat([]uint64{2 * capacity}, 4)
+		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || !slices.Equal(r.Changed, []string{"/s3v/bucket"}) {
+			t.Errorf("onto four larger disks: %+v, %v", r, err)
+		}
+
+		v.set(func() { v.rate = 1e6 })
+		c = v.restoreTo(newSite(t, 6, capacity), at, points, false)
+		time.Sleep(20 * time.Second)
+		v.set(func() { v.down = true })
+		c.awaitProblem(2*time.Minute, "the link is down")
+		v.set(func() { v.down = false })
+		time.Sleep(30 * time.Second)
+		c.kill("s3g1", "om1", "dn2")
+		c.startSite()
+		c.awaitRestore(20 * time.Minute)
+		v.set(func() { v.down = true })
+		c.wantContents(c.contents(), want)
+		containers, _, err := c.admin.ListContainers(c.ctx(), 0, 1000)
+		c.must(err)
+		for _, m := range containers {
+			if m.Blocks > 0 && m.Scheme != "rs-4-2-1024k" { // a preserved container would keep its copies
+				t.Errorf("after the restore: %+v", m)
+			}
+		}
+	})
+}
+
+// TestFirstBackupIsKilled checks that a kill repeats a minute of work and the packs that were under way, and that an
+// idle store sends nothing.
+func TestFirstBackupIsKilled(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	const size, pack, rate, kills = 256 << 10, 260 << 10, 20e3, 4
+	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = pack }, func(c *cluster, v *vault) {
+		c.stop("s3g1")
+		want := objects{}
+		for i := range 80 {
+			want[fmt.Sprint(i)] = c.store(fmt.Sprint(i), size)
+		}
+		v.set(func() { v.rate = rate })
+		for range kills {
+			c.start("s3g1")
+			time.Sleep(4 * time.Minute)
+			c.kill("s3g1")
+		}
+		v.set(func() { v.rate = 0 })
+		c.start("s3g1")
+		c.awaitBackup(2 * time.Minute)
+		if most := int64(len(want)*size + kills*(60*rate+4*pack)); v.uploaded > most {
+			t.Errorf("%d bytes were sent, want at most %d", v.uploaded, most)
+		}
+		time.Sleep(3 * time.Minute)
+		v.takeRequests()
+		time.Sleep(10 * time.Minute)
+		if c.awaitBackup(2 * time.Minute); len(v.requests)+len(v.files("progress/")) > 0 {
+			t.Errorf("an idle store has sent %v, and left %v", v.requests, v.files("progress/"))
+		}
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+// TestPruning runs for five times as long as points are kept. The oldest point must restore, and nothing may be left of
+// an object that was deleted at the beginning, although its pack was mostly in use.
+func TestPruning(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	const keep = 6 * time.Minute
+	for _, locks := range []bool{false, true} {
+		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {
+			withBackup(t, locks, func(cfg *backup.Config) { cfg.Keep = keep }, func(c *cluster, v *vault) {
+				c.awaitBackup(2 * time.Minute)
+				lasting := c.store("lasting", 2<<20)
+				c.store("secret", 100)
+				c.awaitBackup(2 * time.Minute)
+				first := v.files("packs/")
+				c.remove("secret")
+				var history churn
+				ctx, stop := context.WithTimeout(context.Background(), 5*keep)
+				defer stop()
+				history.run(ctx, c, c.rng, 30*time.Second)
+				c.awaitBackup(2 * time.Minute)
+				c.close()
+				for name := range first {
+					if v.files("packs/")[name] > 0 {
+						t.Errorf("%s is still there", name)
+					}
+				}
+				at, points := v.points()
+				if age := time.Since(points[0].Time); age < keep || age > 3*keep {
+					t.Errorf("the oldest point is %v old", age)
+				}
+				if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || verdict.Broken != nil {
+					t.Errorf("%v, %v", verdict.Damage, err)
+				}
+				oldest := 0
+				if locks {
+					v.attack()
+					at, _ = v.points()
+					oldest = slices.IndexFunc(points, func(p backup.Point) bool { return time.Since(p.Time) < keep })
+				}
+				for _, n := range []int{oldest + 1, len(points)} {
+					got := v.tryPoint(at, points[:n])
+					if got["lasting"] != lasting {
+						t.Errorf("%s lacks an object", points[n-1].Name())
+					}
+					delete(got, "lasting")
+					history.check(t, points[n-1], got)
+				}
+			})
+		})
+	}
+}
+
+// attack deletes every version that can be deleted, overwrites all files, and hides half of them.
+func (v *vault) attack() {
+	all := slices.Collect(v.thief.ListObjectsIter(v.ctx(), "vault", minio.ListObjectsOptions{Recursive: true, WithVersions: true}))
+	for i, o := range all {
+		_ = v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{VersionID: o.VersionID, GovernanceBypass: true})
+		if v.overwrite(o.Key, o.Size+int64(i%3)); i%2 == 0 {
+			v.must(v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{}))
+		}
+	}
+}
+
+// TestDamageIsNoticedAndHealed damages or removes each kind of file.
+func TestDamageIsNoticedAndHealed(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 12 * time.Minute }, func(c *cluster, v *vault) {
+		want := objects{"a": c.store("a", 2<<20)}
+		for _, folder := range []string{"packs/", "points/"} {
+			for _, removes := range []bool{false, true} {
+				c.awaitBackup(3 * time.Minute)
+				// New bases may replace damaged points before the check, so the damage is repeated until then.
+				c.await("the damage is noticed", 5*time.Minute, func() error {
+					for name, size := range v.files(folder) {
+						if removes {
+							v.must(v.thief.RemoveObject(v.ctx(), "vault", name, minio.RemoveObjectOptions{}))
+						} else {
+							v.overwrite(name, size)
+						}
+					}
+					time.Sleep(20 * time.Second)
+					status, err := c.admin.Status(c.ctx())
+					if all := fmt.Sprint(status.Problems); err == nil && !strings.Contains(all, "missing or damaged") {
+						err = fmt.Errorf("%s: %s", folder, all)
+					}
+					return err
+				})
+				c.awaitBackup(3 * time.Minute)
+				c.wantContents(v.tryPoint(v.points()), want)
+			}
+		}
+	})
+}
+
+// TestRestoredStoreIsPaused restores the state from before a lifecycle rule has deleted an object.
+func TestRestoredStoreIsPaused(t *testing.T) {
+	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		want := objects{"kept": original.store("kept", 2<<20), "old": original.store("old", 100)}
+		rules := lifecycle.Configuration{Rules: []lifecycle.Rule{{ID: "r", Status: "Enabled",
+			RuleFilter: lifecycle.Filter{Prefix: "old"}, Expiration: lifecycle.Expiration{Days: 15}}}}
+		original.must(original.s3().SetBucketLifecycle(original.ctx(), bucket.Bucket, &rules))
+		original.awaitBackup(2 * time.Minute)
+		at, points := v.points()
+		original.stop("s3g1")
+
+		v.takeRequests()
+		c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		time.Sleep(5 * time.Minute)
+		c.wantContents(c.contents(), want)
+		state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
+		if requests := v.takeRequests(); err != nil || state.BytesLeft < 2<<20 || len(requests) != 1 || requests[http.MethodGet] == 0 {
+			t.Errorf("a trial restore has sent %v: %v, %v", requests, state, err)
+		}
+
+		uploaded := v.uploaded
+		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.awaitRestore(5 * time.Minute)
+		time.Sleep(time.Minute)
+		c.awaitBackup(2 * time.Minute)
+		delete(want, "old")
+		if c.wantContents(c.contents(), want); v.uploaded-uploaded > 1<<20 {
+			t.Errorf("the restored store has sent %d bytes, although the backup has its blocks", v.uploaded-uploaded)
+		}
+
+		original.store("only in the original", 100)
+		original.start("s3g1")
+		original.awaitProblem(2*time.Minute, "a copy of this one")
+		stranger := newSite(v.t, 1, 1<<30)
+		stranger.backup = v.config()
+		stranger.startSite()
+		stranger.awaitProblem(2*time.Minute, "has the backup of another store")
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+// TestTwoWriters lets a gateway finish its round long after another one has taken over, pruned and gone on.
+func TestTwoWriters(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {
+		want := objects{"a": c.store("a", 2<<20)}
+		c.awaitBackup(2 * time.Minute)
+		at, _ := v.points()
+		p := &process{network: c.net.Process("frozen")}
+		defer p.parts.Close()
+		leader, _ := c.connect(p, "frozen", c.oms, false)
+		frozen, err := backup.NewWriter(c.ctx(), backup.Store{Client: c.admin, OMs: backup.Sources(leader.OMs())}, at, c.backup)
+		c.must(err)
+		for i := range 4 {
+			want[fmt.Sprint(i)] = c.store(fmt.Sprint(i), 1<<20)
+			c.must(frozen.Round(c.ctx()))
+			_, err := frozen.Check(c.ctx())
+			c.must(err)
+			want["a"] = c.store("a", 2<<20)
+			time.Sleep(5 * time.Minute)
+		}
+		c.close()
+		at, points := v.points()
+		if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || verdict.Broken != nil {
+			t.Errorf("%v, %v", verdict.Damage, err)
+		}
+		c.wantContents(v.tryPoint(at, points), want)
+	})
+}
+
+func TestBackupIntoItselfIsRefused(t *testing.T) {
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		v := newVault(t, false)
+		v.stop("s3g1")
+		v.backup = v.config()
+		v.start("s3g1")
+		v.awaitProblem(2*time.Minute, "seems to be in this store")
+	})
+}
