@@ -68,7 +68,8 @@ type Writer struct {
 
 // NewWriter reads what a backup already has.
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
-	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize), catalog: NewCatalog(nil)}
+	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
+	w.catalog = NewCatalog(nil)
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}

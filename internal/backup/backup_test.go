@@ -82,7 +82,7 @@ func TestFetch(t *testing.T) {
 func TestHangingExport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		thaw := make(chan struct{})
-		spool := NewSpool(t.TempDir(), func(write func(Header, func(io.Writer) error) error) error {
+		spool := NewSpool(t.TempDir(), func(_ *ompb.GetBackup, write func(Header, func(io.Writer) error) error) error {
 			return write(Header{Cluster: "CID-1", Time: time.Now()}, func(w io.Writer) (err error) {
 				for range 120 {
 					time.Sleep(time.Minute)
