@@ -34,6 +34,7 @@ func TestConsole(t *testing.T) {
 	t.Run("history", func(t *testing.T) { consoleHistory(t, ctx) })
 	t.Run("secure", func(t *testing.T) { consoleSecure(t, ctx) })
 	t.Run("moved", func(t *testing.T) { consoleMoved(t, ctx) })
+	t.Run("replication", func(t *testing.T) { consoleReplication(t, ctx) })
 	t.Run("disks", func(t *testing.T) { consoleDisks(t, ctx) })
 	t.Run("identity provider", func(t *testing.T) { consoleIdentityProvider(t, ctx) })
 }

@@ -123,8 +123,11 @@ func TestEveryChangeIsMarked(t *testing.T) {
 		m.must(configureHistory(time.Hour, false))
 		versions := rapid.Bool().Draw(rt, "the target gets versions")
 		var s *site
-		start := rapid.IntRange(0, 20).Draw(rt, "start")
-		for i := range 60 {
+		start := rapid.IntRange(0, 15).Draw(rt, "start")
+		// A version that an undo puts back can find no date that fits between those that the target has, if these
+		// are out of order. docs/replication.md names this limit.
+		undos := rapid.Bool().Draw(rt, "undos in place of dates that are out of order")
+		for i := range 40 {
 			if i == start {
 				if versions {
 					m.must(setVersions("bkt", enabled))
@@ -134,7 +137,11 @@ func TestEveryChangeIsMarked(t *testing.T) {
 			if s != nil && rapid.IntRange(0, 3).Draw(rt, "send") == 0 {
 				s.receive(m, rapid.Bool().Draw(rt, "failed"), 3, func() bool { return rapid.IntRange(0, 4).Draw(rt, "fails") == 0 })
 			}
-			randomChange(rt, m)
+			if s != nil && rapid.IntRange(0, 2).Draw(rt, "compare") == 0 {
+				s.catchUp(m)
+				s.compare(m)
+			}
+			randomChange(rt, m, undos || !versions, !undos || !versions, s != nil)
 		}
 		s.catchUp(m)
 		s.compare(m)
@@ -146,8 +153,9 @@ func TestEveryChangeIsMarked(t *testing.T) {
 	})
 }
 
-// randomChange sends some request about the bucket bkt, which may fail. The clock sometimes goes back.
-func randomChange(rt *rapid.T, m *machine) {
+// randomChange sends some request about the bucket bkt, which may fail. With disorder, the clock sometimes goes
+// back, and keys are renamed before the bucket is replicated.
+func randomChange(rt *rapid.T, m *machine, undos, disorder, replicated bool) {
 	key, other := rapid.SampledFrom(keyNames[:3]).Draw(rt, "key"), rapid.SampledFrom(keyNames[:3]).Draw(rt, "other")
 	id := nullVersion
 	if all := m.must(listVersions(&ompb.ListVersions{Ref: ref("bkt")})).GetVersions().Versions; len(all) > 0 && rapid.Bool().Draw(rt, "listed") {
@@ -155,7 +163,14 @@ func randomChange(rt *rapid.T, m *machine) {
 		key, id = v.Key, versionName(v)
 	}
 	fresh := block(m.index+100, m.index)
-	switch rapid.IntRange(0, 13).Draw(rt, "kind") {
+	kind := rapid.IntRange(0, 13).Draw(rt, "kind")
+	switch {
+	case kind == 12 && !undos:
+		kind = 13
+	case (kind == 13 || (kind == 6 && !replicated)) && !disorder:
+		kind = 12
+	}
+	switch kind {
 	case 0, 1, 2:
 		m.do(commit("bkt", key, nil, fresh))
 	case 3:

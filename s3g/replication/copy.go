@@ -84,7 +84,9 @@ func (v *version) copyWhole(ctx context.Context, h http.Header) error {
 	case err != nil:
 		return err
 	case v.Encryption != nil && there.Get(request.SSEHeader) == "":
-		return errors.Join(errNotEncrypted, v.remove(ctx))
+		plain := *v // with the id that the target has given it, because a delete marker would only hide it
+		plain.id = there.Get("X-Amz-Version-Id")
+		return errors.Join(errNotEncrypted, plain.remove(ctx))
 	case v.id != "" && v.id != cmp.Or(there.Get("X-Amz-Version-Id"), "null"):
 		return refusal("the target has not kept the id of the version")
 	}

@@ -208,6 +208,22 @@ func TestFailuresDelayNothingElse(t *testing.T) {
 	wantEqual(from, to, true)
 }
 
+// TestNoPlainCopyStays: a target that gets only the current objects may have versions of its own.
+func TestNoPlainCopyStays(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(false), openOzone(t).create(true)
+	l := linkTo(to)
+	l.set(func() { l.drop = "X-Amz-Server-Side-Encryption" })
+	from.replicateTo(l.url)
+	must(from.store.Client().PutObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "of the client"},
+		strings.NewReader(""), client.PutOptions{Encryption: &client.Encryption{Kind: "SSE-C", Algorithm: "AES256",
+			WrappedKey: []byte("key"), Chunk: 1 << 16, Overhead: 16}}))(t)
+	from.put("encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
+	if from.settle(2); len(to.versions("")) > 0 || !strings.Contains(from.target().Failure, "SSE-C") {
+		t.Errorf("%s; the target has %q", replication.Summary(from.target()), to.contents(true))
+	}
+}
+
 func TestKeysThatMinIORefuses(t *testing.T) {
 	t.Parallel()
 	to := realMinIO(t).create(true)
@@ -284,9 +300,9 @@ func TestLateCopyRevivesNothing(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	running.Go((func() {
+	running.Go(func() {
 		(&replication.Service{Store: g, Encryption: encryption.New(encryption.MasterKeys{}, g, nil), Transport: g}).Run(ctx)
-	}))
+	})
 	<-g.frozen
 	g.expired.Store(true)
 	from.remove("key", id)

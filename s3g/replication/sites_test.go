@@ -75,7 +75,7 @@ func siteAt(t testing.TB, address, key, secret string) *site {
 // ozone starts a Mini Ozone in secure mode.
 func ozone(t testing.TB, options ...ozonetest.Option) *site {
 	store := ozonetest.Start(t, append([]ozonetest.Option{ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", rootKey),
-		ozonetest.Set("mini.s3g.root.secret.key", rootSecret)}, options...)...)
+		ozonetest.Set("mini.s3g.root.secret.key", rootSecret), ozonetest.Set("mini.s3g.kms.static", "true")}, options...)...)
 	s := siteAt(t, store.Endpoint(), rootKey, rootSecret)
 	s.store = store
 	return s
@@ -201,6 +201,9 @@ func (s *site) write(prefix string, versions bool) {
 	s.put(prefix+"parts", strings.Repeat("0123456789", 600_000), minio.PutObjectOptions{PartSize: 5 << 20})
 	s.put(prefix+"encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
 	s.put(prefix+"encrypted parts", strings.Repeat("secret", 1e6), minio.PutObjectOptions{PartSize: 5 << 20, ServerSideEncryption: encrypt.NewSSE()})
+	if s.store != nil { // MinIO would name its own key to the target
+		s.put(prefix+"kms", "secret", minio.PutObjectOptions{ServerSideEncryption: must(encrypt.NewSSEKMS("", nil))(s.t)})
+	}
 	s.put(prefix+"deleted", "gone")
 	s.remove(prefix+"deleted", "")
 	s.put(prefix+"to rename", "older")
