@@ -7,7 +7,6 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -67,12 +66,6 @@ func (d *datanode) wait() {
 
 // read answers a dnpb.ReadRequest. Only damage is ozerr.BlockNotFound, because om then gives the block up.
 func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	if req.ProgressMs > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(req.ProgressMs)*time.Millisecond,
-			ozerr.New(ozerr.InProgress, "the block is being fetched from the backup"))
-		defer cancel()
-	}
 	id, from := req.GetBlock(), req.Offset/unit*unit
 	at, found := d.catalog.find(id.GetContainer(), id.GetLocal(), from/pieceSize)
 	if !found || req.Shard != 0 {
@@ -113,13 +106,8 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 		if !s.used.Swap(true) && (at.blockLength > place.Segment || d.isScanned(at, offset)) {
 			d.readAhead(at, offset)
 		}
-		select {
-		case <-s.done:
-		case <-ctx.Done():
-			if cause := context.Cause(ctx); errors.Is(cause, ozerr.InProgress) {
-				return nil, cause
-			}
-			return nil, ozerr.Ended(ctx, "reading from the backup")
+		if err := await(ctx, s.done); err != nil {
+			return nil, err
 		}
 		if errors.Is(s.err, place.ErrDamaged) {
 			return nil, ozerr.New(ozerr.BlockNotFound, "%v", s.err)

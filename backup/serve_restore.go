@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/place"
@@ -23,12 +24,34 @@ const (
 	reopenAfter = 3 * time.Second
 )
 
-// Read implements client.Blocks for ompb.BackupNode.
+// Read implements client.Blocks for ompb.BackupNode. Just after a start, it waits until the backup is open.
 func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	if req.ProgressMs > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(req.ProgressMs)*time.Millisecond,
+			ozerr.New(ozerr.InProgress, "the block is being fetched from the backup"))
+		defer cancel()
+	}
+	if err := await(ctx, s.tried); err != nil {
+		return nil, nil, err
+	}
 	if d := s.node.Load(); d != nil {
 		return d.read(ctx, req, buf)
 	}
-	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open yet; "ozone admin status" says why`)
+	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open; "ozone admin status" says why`)
+}
+
+// await waits for done. When the time for a read is up, it tells the caller to ask again.
+func await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, ozerr.InProgress) {
+		return cause
+	}
+	return ozerr.Ended(ctx, "reading from the backup")
 }
 
 // Write implements client.Blocks. It always fails.
@@ -38,7 +61,11 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 
 // serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them.
 func (s *Service) serveRestore(ctx context.Context) {
-	request := &ompb.GetBackupState{}
+	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
+	defer tried()
+	if s.cfg.From == "" {
+		return
+	}
 	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
 		state, err := s.store.Client.BackupState(ctx, request)
 		if pause = offerEvery; err != nil {
@@ -50,17 +77,18 @@ func (s *Service) serveRestore(ctx context.Context) {
 		if request.Error != "" && !ticks.Sleep(ctx, reopenAfter) { // om has been told by now
 			return
 		}
-		if pause, err = 0, s.servePoint(ctx, state.Restore.GetPoint()); err == nil || ctx.Err() != nil {
+		if pause, err = 0, s.servePoint(ctx, state.Restore.GetPoint(), tried); err == nil || ctx.Err() != nil {
 			return
 		}
-		if request.Error != err.Error() {
+		if tried(); request.Error != err.Error() {
 			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
 		}
 		request.Error = err.Error()
 	}
 }
 
-func (s *Service) servePoint(ctx context.Context, name string) error {
+// servePoint calls opened when reads are answered.
+func (s *Service) servePoint(ctx context.Context, name string, opened func()) error {
 	at, err := place.Open(ctx, s.cfg.Place(s.cfg.From), false)
 	if err != nil {
 		return err
@@ -68,7 +96,7 @@ func (s *Service) servePoint(ctx context.Context, name string) error {
 	points, err := Points(ctx, at)
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == name })
 	if err != nil || i < 0 {
-		return errors.Join(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, name))
+		return cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, name))
 	}
 	point, err := load(ctx, at, points, points[i])
 	if err != nil {
@@ -85,6 +113,7 @@ func (s *Service) servePoint(ctx context.Context, name string) error {
 	defer closeServer()
 	s.node.Store(d)
 	defer s.node.Store(nil)
+	opened()
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		offer := &ompb.GetBackupState{Address: address}
 		if err := d.trouble(); err != nil {

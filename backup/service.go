@@ -17,9 +17,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// Job is the name of the backup's job lease, and its label in the metrics.
-const Job = "backup"
-
 // Service is the part of a gateway that makes the backup, and serves it during a restore.
 type Service struct {
 	cfg     Config
@@ -28,8 +25,11 @@ type Service struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
+	tried  chan struct{}            // closed after the first attempt to serve a restore
 	node   atomic.Pointer[datanode] // nil unless a restore is served
 	writer atomic.Pointer[Writer]   // nil without the lease
+
+	checked error // of the last check; only backUp uses it
 
 	mu       sync.Mutex
 	complete time.Time // everything before it is in a point
@@ -45,14 +45,13 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{cfg: cfg, store: store, log: log, stop: stop}
-	if cfg.From != "" {
-		s.running.Go(func() { s.serveRestore(ctx) })
-	}
+	s := &Service{cfg: cfg, store: store, log: log, stop: stop, tried: make(chan struct{})}
+	s.running.Go(func() { s.serveRestore(ctx) })
 	if cfg.To != "" {
 		s.running.Go(func() {
 			for ok := true; ok; ok = ticks.Sleep(ctx, time.Second) {
-				if err := store.Client.RunWithLease(ctx, Job, s.report, s.backUp); ctx.Err() == nil {
+				err := store.Client.RunWithLease(ctx, client.BackupJob, s.report, s.backUp)
+				if ctx.Err() == nil {
 					s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
 				}
 			}
@@ -94,11 +93,10 @@ func (s *Service) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var checked error
 	if w.CheckDue() {
-		if checked = s.check(ctx, w); errors.Is(checked, errOtherWriter) {
+		if s.checked = s.check(ctx, w); errors.Is(s.checked, errOtherWriter) {
 			s.writer.Store(nil) // every further step finds that out again
-			return checked
+			return s.checked
 		}
 	}
 	began := time.Now()
@@ -106,7 +104,7 @@ func (s *Service) step(ctx context.Context) error {
 		return err
 	}
 	s.note(func() { s.complete = began })
-	return checked
+	return s.checked
 }
 
 func (s *Service) check(ctx context.Context, w *Writer) error {

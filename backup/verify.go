@@ -34,12 +34,14 @@ type Checked struct {
 func (w *Writer) CheckDue() bool {
 	period := min(day, w.keep/4)
 	ends := time.Since(w.last.chain.start.time()) >= period && w.verified.Before(w.last.Time)
-	return w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
+	rested := time.Since(w.checked).Abs() > period/24 // a check that keeps failing would read many packs
+	return w.header.Index > 0 && rested && (ends || time.Since(w.verified).Abs() > period)
 }
 
 // Check verifies the newest point, which Round must have made: that all its files exist, that its metadata can be
 // read, and a sample of its packs. If nothing is damaged, it prunes the backup.
 func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
+	w.checked = time.Now()
 	files, err := w.at.List(ctx, packsFolder)
 	if err != nil {
 		return c, err

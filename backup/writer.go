@@ -61,7 +61,8 @@ type Writer struct {
 	last     Point           // the newest point that is known; zero if there is none
 	header   ombackup.Header // of that point; zero: its chain cannot be continued
 	excess   int64           // bytes by which the changes in the chain exceed half of its base
-	verified time.Time
+	verified time.Time       // when the last check has succeeded
+	checked  time.Time       // when it began, with whatever result
 
 	sent, needed atomic.Uint64
 }
@@ -152,6 +153,22 @@ func (w *Writer) Round(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if w.failed { // while rounds keep failing, they must not fill the place with metadata
+		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
+			return w.sendBlocks(ctx, w.next(h).chain, blocks, nil, time.Duration(state.KeptNs))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, metadata io.Reader) error {
+		return w.addPoint(ctx, state, h, blocks, metadata)
+	})
+}
+
+// withChanges calls f with om's answer, unless nothing has changed.
+func (w *Writer) withChanges(ctx context.Context,
+	f func(ombackup.Header, []ombackup.BlockPage, io.Reader) error) error {
 	h, stream, err := w.fetch(ctx)
 	if stream == nil {
 		return err
@@ -162,8 +179,13 @@ func (w *Writer) Round(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	return f(h, blocks, in)
+}
+
+func (w *Writer) addPoint(ctx context.Context, state *ompb.BackupState, h ombackup.Header, blocks []ombackup.BlockPage,
+	metadata io.Reader) error {
 	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
-	size, err := w.writeMetadata(ctx, point.chain, file, in)
+	size, err := w.writeMetadata(ctx, point.chain, file, metadata)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// BackupJob is the name of the job lease of the backup, and its label in the metrics.
+const BackupJob = "backup"
+
 // BackupState returns what a backup of the whole store, or its restore, has to know.
 func (c *Client) BackupState(ctx context.Context, req *ompb.GetBackupState) (*ompb.BackupState, error) {
 	resp, err := c.submit(ctx, ompb.New(req))

@@ -111,6 +111,8 @@ func (s *Server) makeBackup(req *ompb.GetBackup, write func(backup.Header, func(
 		if _, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, h.Index, h.Term); err == nil {
 			h.After, metadata = req.Have, func(w io.Writer) error { return s.writeChanges(w, req, h) }
 		}
+		// The log is kept from here on, for the changes after this backup.
+		_, _, _, _ = s.node.ChangesUpTo(storeBackup+" next", h.Index, h.Term, h.Index, h.Term)
 		h.WithBlocks = true
 		return write(h, func(w io.Writer) error {
 			if err := cmp.Or(backup.WriteBlocks(w, state.BlocksSince(tx, h.After)), tx.Err()); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -36,6 +37,9 @@ space is short.
 					o.DeletedID = buckets[i].ID
 				}
 				err = purge(ctx, s, c, a.BucketRef(), o)
+			}
+			if err == nil {
+				err = printBackupNote(ctx, s, c)
 			}
 			if err != nil || deleted {
 				return err
@@ -79,6 +83,16 @@ func purge(ctx context.Context, s *cli.Session, c cli.History, ref client.Bucket
 		fmt.Fprintf(s.Out, "Forks may have copies; delete and purge those too: %s\n", strings.Join(done.Forks, " "))
 	}
 	return nil
+}
+
+// printBackupNote says how long a backup of the whole store keeps what was purged.
+func printBackupNote(ctx context.Context, s *cli.Session, c cli.Cluster) error {
+	status, err := c.Status(ctx)
+	if !slices.ContainsFunc(status.Jobs, func(j client.JobStatus) bool { return j.Job == client.BackupJob }) {
+		return err
+	}
+	return s.Printf("The backup keeps the data for up to twice mini.backup.keep, which is two months by default; " +
+		"with object lock, three times.\n")
 }
 
 // printUnpurged says where data remains that the user probably wants to erase.

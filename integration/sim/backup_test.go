@@ -3,12 +3,15 @@ package sim
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +20,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -311,18 +316,44 @@ func TestDamageIsNoticedAndHealed(t *testing.T) {
 
 // TestRestoredStoreIsPaused restores the state from before a lifecycle rule has deleted an object.
 func TestRestoredStoreIsPaused(t *testing.T) {
+	var events atomic.Int64
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close") // an idle real connection would stop the simulated clock
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "ObjectCreated") {
+			events.Add(1)
+		}
+	}))
+	t.Cleanup(hook.Close)
+	withHook := func(c *cluster) *cluster {
+		change := c.changeOM
+		c.changeOM = func(cfg *om.Config) { change(cfg); cfg.Events.Targets = []string{"hook=webhook:" + hook.URL} }
+		return c
+	}
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		withHook(original).stop("om1")
+		original.startSite()
 		want := objects{"kept": original.store("kept", 2<<20), "old": original.store("old", 100)}
 		rules := lifecycle.Configuration{Rules: []lifecycle.Rule{{ID: "r", Status: "Enabled",
 			RuleFilter: lifecycle.Filter{Prefix: "old"}, Expiration: lifecycle.Expiration{Days: 15}}}}
 		original.must(original.s3().SetBucketLifecycle(original.ctx(), bucket.Bucket, &rules))
+		notify, err := notification.Encode(&notification.Config{Targets: []*notification.Rule{
+			{Id: "all", Arn: "arn:ozone:s3:::hook", Events: []string{"s3:ObjectCreated:*"}}}})
+		original.must(err)
+		_, err = original.admin.SetBucket(original.ctx(), bucket,
+			client.BucketChange{Document: &client.Document{Kind: "notification", Content: notify}}, "")
+		original.must(err)
 		original.awaitBackup(2 * time.Minute)
 		at, points := v.points()
 		original.stop("s3g1")
 
 		v.takeRequests()
-		c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
-		time.Sleep(5 * time.Minute)
+		c := v.restoreTo(withHook(newSite(v.t, 1, 1<<30)), at, points, true)
+		want["new"] = c.store("new", 100)
+		_ = c.admin.RunWithLease(c.ctx(), "any replication", func() client.JobReport { return client.JobReport{} },
+			func(context.Context) error { t.Error("a paused store gives out a job"); return nil })
+		if time.Sleep(4 * time.Minute); events.Load() > 0 {
+			t.Error("a paused store sends events")
+		}
 		c.wantContents(c.contents(), want)
 		state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
 		if requests := v.takeRequests(); err != nil || state.BytesLeft < 2<<20 || len(requests) != 1 || requests[http.MethodGet] == 0 {
@@ -334,7 +365,9 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		c.awaitRestore(5 * time.Minute)
 		time.Sleep(time.Minute)
 		c.awaitBackup(2 * time.Minute)
-		delete(want, "old")
+		if delete(want, "old"); events.Load() == 0 {
+			t.Error("the event was not sent afterwards")
+		}
 		if c.wantContents(c.contents(), want); v.uploaded-uploaded > 1<<20 {
 			t.Errorf("the restored store has sent %d bytes, although the backup has its blocks", v.uploaded-uploaded)
 		}
@@ -377,6 +410,32 @@ func TestTwoWriters(t *testing.T) {
 			t.Errorf("%v, %v", verdict.Damage, err)
 		}
 		c.wantContents(v.tryPoint(at, points), want)
+	})
+}
+
+// TestLostBlock checks that a block which the store has lost prevents points, but neither keeps other data from being
+// sent nor fills the place.
+func TestLostBlock(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		_, before := v.points()
+		c.stop("s3g1")
+		c.store("lost", 100)
+		c.stop("dn1")
+		c.disks["dn2"] = newDisk()
+		delete(c.disks, "dn1")
+		c.startSite()
+		want := objects{"new": c.store("new", 2<<20)}
+		c.awaitProblem(5*time.Minute, "could not be read")
+		time.Sleep(3 * time.Minute)
+		uploaded := v.uploaded
+		time.Sleep(3 * time.Minute)
+		if _, points := v.points(); len(points) != len(before) || uploaded < 2<<20 || v.uploaded != uploaded {
+			t.Errorf("%d points, then %d; %d bytes were sent, then %d", len(before), len(points), uploaded, v.uploaded)
+		}
+		c.remove("lost")
+		c.awaitBackup(3 * time.Minute)
+		c.wantContents(v.tryPoint(v.points()), want)
 	})
 }
 

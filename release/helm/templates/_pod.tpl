@@ -57,6 +57,12 @@ spec:
         {{- range $variable, $key := .server.env }}
         - {name: {{ $variable }}, valueFrom: {secretKeyRef: {name: {{ $keys }}, key: {{ $key }}}}}
         {{- end }}
+        {{- if (.server.ports | default dict).s3 }}
+        {{- range $name := list "to" "from" "password" }}
+        - name: OZONE_BACKUP_{{ upper $name }}
+          valueFrom: {secretKeyRef: {name: {{ $keys }}, key: backup-{{ $name }}, optional: true}}
+        {{- end }}
+        {{- end }}
         {{- range $key, $value := include "ozone.settings" . | fromYaml }}
         - {name: OZONE-SITE.XML_{{ $key }}, value: {{ $value | toString | quote }}}
         {{- end }}
