@@ -94,8 +94,8 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 // Points lists the points of a backup, the newest last. Those of a restored store follow all of its original.
 func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 	files, err := at.List(ctx, pointsFolder)
-	for name, size := range files {
-		if p, ok := parsePoint(name, size); ok {
+	for name, sizes := range files {
+		if p, ok := parsePoint(name, slices.Min(sizes)); ok {
 			points = append(points, p)
 		}
 	}
@@ -129,12 +129,12 @@ func (l *Loaded) Metadata() (files []*backuppb.Pack) {
 
 // Newest returns the last of the points that can be read, or nil. damage says why later ones were skipped.
 func Newest(ctx context.Context, at *place.Place, points []Point) (newest *Loaded, damage []error, err error) {
-	tried := map[chain]*Loaded{}
+	tried, ends := map[chain]*Loaded{}, chainEnds(points)
 	for _, p := range slices.Backward(points) {
 		l, known := tried[p.chain]
 		if !known {
 			var broken error
-			if l, broken = load(ctx, at, points, p); errors.Is(broken, place.ErrDamaged) {
+			if l, broken = load(ctx, at, points, ends[p.chain]); errors.Is(broken, place.ErrDamaged) {
 				damage = append(damage, broken)
 			} else if broken != nil {
 				return nil, nil, broken
@@ -146,6 +146,17 @@ func Newest(ctx context.Context, at *place.Place, points []Point) (newest *Loade
 		}
 	}
 	return nil, damage, nil
+}
+
+// chainEnds returns the point with the highest number of each chain.
+func chainEnds(points []Point) map[chain]Point {
+	ends := map[chain]Point{}
+	for _, p := range points {
+		if end, known := ends[p.chain]; !known || p.number > end.number {
+			ends[p.chain] = p
+		}
+	}
+	return ends
 }
 
 // load reads the chain of a point up to that point. If a file is damaged, it returns the part before it, which may be
@@ -175,10 +186,10 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loade
 			l.Point, l.Files = p, append(l.Files, files[i])
 		}
 	}
-	if l.Files != nil && l.Point == last {
+	if len(l.Files) > last.number {
 		return l, nil
 	}
-	err := fmt.Errorf("%s/%s/%06d-* is %w", at, path.Dir(last.Name()), min(len(l.Files), last.number), place.ErrDamaged)
+	err := fmt.Errorf("%s/%s/%06d-* is %w", at, path.Dir(last.Name()), len(l.Files), place.ErrDamaged)
 	if l.Files == nil {
 		return nil, err
 	}

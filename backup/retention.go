@@ -88,7 +88,7 @@ func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 // Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
 // parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
 // lists it. Usually that is one base.
-func (w *Writer) prune(ctx context.Context, points []Point, files map[string]int64) ([]Point, error) {
+func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) ([]Point, error) {
 	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || state.Restoring { // the restore may read from any point
 		return points, err
@@ -117,7 +117,7 @@ func (w *Writer) prune(ctx context.Context, points []Point, files map[string]int
 	for _, p := range w.catalog.packs {
 		delete(files, p.Name)
 	}
-	maps.DeleteFunc(files, func(name string, _ int64) bool { return stampIn(name) >= limit })
+	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= limit })
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for name := range files {

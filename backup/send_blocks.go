@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -246,11 +247,11 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 		known[p.Name] = true
 	}
 	var packs []*backuppb.Pack
-	for name, size := range files {
+	for name, sizes := range files {
 		if w.progress = append(w.progress, name); stampIn(name) < w.last.chain.start {
 			continue
 		}
-		file, err := readPoint(ctx, w.at, name, size)
+		file, err := readPoint(ctx, w.at, name, slices.Min(sizes))
 		if err != nil && !errors.Is(err, place.ErrDamaged) {
 			return err
 		}

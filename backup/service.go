@@ -94,13 +94,17 @@ func (s *Service) step(ctx context.Context) error {
 		return err
 	}
 	if w.CheckDue() {
-		if s.checked = s.check(ctx, w); errors.Is(s.checked, errOtherWriter) {
-			s.writer.Store(nil) // every further step finds that out again
-			return s.checked
-		}
+		s.checked = s.check(ctx, w)
 	}
-	began := time.Now()
-	if err := w.Round(ctx); err != nil {
+	began, err := time.Now(), s.checked
+	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrOtherKey) {
+		err = w.Round(ctx)
+	}
+	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrOtherKey) {
+		s.writer.Store(nil) // the next step opens whatever is there now
+		s.checked = nil
+	}
+	if err != nil {
 		return err
 	}
 	s.note(func() { s.complete = began })
@@ -111,6 +115,9 @@ func (s *Service) check(ctx context.Context, w *Writer) error {
 	c, err := w.Check(ctx)
 	if err != nil {
 		return err
+	}
+	if len(c.MendedKeys) > 0 {
+		s.log.Error().Strs("files", c.MendedKeys).Msg("key files of the backup were damaged, and are written again")
 	}
 	if len(c.Damage) == 0 {
 		s.note(func() { s.verified, s.oldest = time.Now(), c.Oldest })
@@ -134,7 +141,7 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 		return nil, err
 	}
 	s.writer.Store(w)
-	s.note(func() { s.complete, s.verified = w.Last().Time, w.verified })
+	s.note(func() { s.complete, s.verified, s.oldest = w.Last().Time, w.verified, time.Time{} })
 	return w, nil
 }
 

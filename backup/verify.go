@@ -25,8 +25,9 @@ const (
 
 // Checked is the result of a check.
 type Checked struct {
-	Damage []error   // of the newest point; the next round replaces what is damaged
-	Oldest time.Time // of the points that remain
+	Damage     []error   // of the newest point; the next round replaces what is damaged
+	MendedKeys []string  // key files that were damaged, and have been written again
+	Oldest     time.Time // of the points that remain
 }
 
 // CheckDue reports whether Check should run before the next round: once a day, and before a chain ends because of its
@@ -42,6 +43,9 @@ func (w *Writer) CheckDue() bool {
 // read, and a sample of its packs. If nothing is damaged, it prunes the backup.
 func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	w.checked = time.Now()
+	if c.MendedKeys, err = w.at.MendKey(ctx, w.last.Name()); err != nil {
+		return c, err
+	}
 	files, err := w.at.List(ctx, packsFolder)
 	if err != nil {
 		return c, err
@@ -69,7 +73,7 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	rand.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
 	read := sample[:min(len(sample), max(len(sample)/checkedShare, leastChecked))]
 	read = append(slices.Clip(read), slices.DeleteFunc(sample[len(read):], func(p *backuppb.Pack) bool {
-		return files[p.Name] == int64(p.Size)
+		return files.Has(p.Name, p.Size)
 	})...)
 	if newest != nil {
 		read = append(read, newest.Metadata()...)
@@ -126,12 +130,8 @@ type Verdict struct {
 
 // Verify reads every file that the points need. It calls progress with the size of each.
 func Verify(ctx context.Context, at *place.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
-	last, intact := map[chain]Point{}, map[chain]int{}
-	for _, p := range points {
-		last[p.chain] = p
-	}
-	read, damaged := map[string]bool{}, map[string]error{}
-	for c, p := range last {
+	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
+	for c, p := range chainEnds(points) {
 		l, err := load(ctx, at, points, p)
 		if errors.Is(err, place.ErrDamaged) {
 			damaged[p.Name()] = err

@@ -95,21 +95,20 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		return nil, err
 	}
 	files, err := at.List(ctx, packsFolder)
-	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != int64(p.Size) })
+	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) })
 	return w, err
 }
 
 // refuseOwnBucket keeps a store from backing up its own backup, over and over.
 func (w *Writer) refuseOwnBucket(ctx context.Context) error {
-	bucket, key := w.at.Object()
-	if bucket == "" {
-		return nil
+	inside, err := w.at.IsIn(ctx, func(bucket, key string) string {
+		o, _ := w.store.Client.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: key}, "")
+		return o.ETag
+	})
+	if inside {
+		return fmt.Errorf("%s is in this store itself: choose another place", w.at)
 	}
-	ref := client.KeyRef{BucketRef: client.BucketRef{Bucket: bucket}, Key: key}
-	if _, err := w.store.Client.GetObject(ctx, ref, ""); err == nil {
-		return fmt.Errorf("%s seems to be in this store, which has %s/%s: choose another place", w.at, bucket, key)
-	}
-	return nil
+	return err
 }
 
 var errOtherWriter = errors.New("has the backup of another store")
@@ -152,6 +151,11 @@ func (w *Writer) Round(ctx context.Context) (err error) {
 	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
 	if err != nil {
 		return err
+	}
+	if w.at.OnDisk() && w.header.Index > 0 { // even if nothing has changed: the points may be on another disk now
+		if _, err := w.at.MendKey(ctx, w.last.Name()); err != nil {
+			return err
+		}
 	}
 	if w.failed { // while rounds keep failing, they must not fill the place with metadata
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {

@@ -59,22 +59,22 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 	return err
 }
 
-func (b *s3Bucket) get(ctx context.Context, name string, off, n int64, oldest bool) (data []byte, err error) {
+func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	var o minio.GetObjectOptions
-	if oldest {
-		if o.VersionID, err = b.oldestVersion(ctx, name); err != nil {
-			return nil, err
-		}
-	}
+	o := minio.GetObjectOptions{VersionID: versionID}
 	if err := o.SetRange(off, off+n-1); err != nil {
 		return nil, err
 	}
 	body, info, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.bucket, b.prefix+name, o)
-	if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == "InvalidRange" {
-		return nil, fs.ErrNotExist
-	} else if err != nil {
+	switch minio.ToErrorResponse(err).StatusCode {
+	case http.StatusNotFound, http.StatusRequestedRangeNotSatisfiable,
+		http.StatusBadRequest: // somebody has added a version with an encryption key of his own
+		if code := minio.ToErrorResponse(err).Code; code != minio.NoSuchBucket && !strings.Contains(code, "Token") {
+			return nil, fs.ErrNotExist
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
 	defer body.Close()
@@ -86,8 +86,8 @@ func (b *s3Bucket) get(ctx context.Context, name string, off, n int64, oldest bo
 	return data, err
 }
 
-// versions visits the versions and delete markers with a prefix, the newest of each key first. A store without
-// versioning has one version of each key, whose id is "".
+// versions visits the versions and delete markers with a prefix. A store without versioning has one version of each
+// key, whose id is "".
 func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name string, v minio.ObjectInfo)) error {
 	list := func(withVersions bool) error {
 		o := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true, WithVersions: withVersions}
@@ -106,26 +106,13 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 	return err
 }
 
-func (b *s3Bucket) oldestVersion(ctx context.Context, name string) (id string, err error) {
-	missing := fs.ErrNotExist
-	err = b.versions(ctx, name, func(found string, v minio.ObjectInfo) {
-		if found == name && !v.IsDeleteMarker {
-			id, missing = v.VersionID, nil
-		}
-	})
-	if err != nil {
-		return "", err
-	}
-	return id, missing
-}
-
-func (b *s3Bucket) list(ctx context.Context, folder string) (map[string]int64, error) {
-	files := map[string]int64{}
-	return files, b.versions(ctx, folder, func(name string, v minio.ObjectInfo) {
+func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
+	err = b.versions(ctx, prefix, func(name string, v minio.ObjectInfo) {
 		if !v.IsDeleteMarker && name != "" {
-			files[name] = v.Size
+			files = append(files, version{name, v.VersionID, strings.Trim(v.ETag, `"`), v.Size})
 		}
 	})
+	return files, err
 }
 
 func (b *s3Bucket) remove(ctx context.Context, name string) error {
@@ -151,14 +138,11 @@ func (b *s3Bucket) remove(ctx context.Context, name string) error {
 	return err
 }
 
-func (b *s3Bucket) lock(ctx context.Context, name string, until time.Time) error {
+func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	id, err := b.oldestVersion(ctx, name)
-	if err != nil {
-		return err
-	}
-	err = b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+name,
+	name, id := v.name, v.id
+	err := b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+name,
 		minio.PutObjectRetentionOptions{Mode: new(minio.Compliance), RetainUntilDate: &until, VersionID: id})
 	if err != nil {
 		if _, has, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, id); has != nil && has.After(until) {

@@ -8,13 +8,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// folder is the absolute path of a backup on a file system. The mount point of a missing disk has no key file, and
-// nothing is written to a folder without one.
+// folder is the absolute path of a backup on a file system. Each file has one version.
 type folder string
 
 func openFolder(dir string) (folder, error) {
@@ -27,9 +27,6 @@ func (f folder) String() string { return string(f) }
 func (f folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
 
 func (f folder) put(_ context.Context, name string, data []byte, _ time.Time) error {
-	if _, err := os.Stat(f.path(keyFile)); err != nil && name != keyFile {
-		return err
-	}
 	if err := makeFolder(filepath.Dir(f.path(name))); err != nil {
 		return err
 	}
@@ -54,7 +51,7 @@ func makeFolder(dir string) error {
 	return atomicfile.Sync(filepath.Dir(dir))
 }
 
-func (f folder) get(_ context.Context, name string, off, n int64, _ bool) ([]byte, error) {
+func (f folder) get(_ context.Context, name, _ string, off, n int64) ([]byte, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
 		return nil, err
@@ -68,16 +65,15 @@ func (f folder) get(_ context.Context, name string, off, n int64, _ bool) ([]byt
 	return data[:got], err
 }
 
-func (f folder) list(_ context.Context, dir string) (map[string]int64, error) {
-	files := map[string]int64{}
-	err := fs.WalkDir(os.DirFS(string(f)), path.Clean(dir), func(name string, e fs.DirEntry, err error) error {
+func (f folder) list(_ context.Context, prefix string) (files []version, err error) {
+	err = fs.WalkDir(os.DirFS(string(f)), path.Dir(prefix), func(name string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo
-		switch {
-		case name == "lost+found":
+		switch wanted := strings.HasPrefix(name, prefix); {
+		case name == "lost+found", err == nil && e.IsDir() && !wanted && name != path.Dir(prefix):
 			return fs.SkipDir
-		case err == nil && !e.IsDir():
+		case err == nil && !e.IsDir() && wanted && !strings.HasSuffix(name, keyFile+".tmp"):
 			if info, err = e.Info(); err == nil {
-				files[name] = info.Size()
+				files = append(files, version{name: name, size: info.Size()})
 			}
 		}
 		if errors.Is(err, fs.ErrNotExist) {
@@ -96,6 +92,6 @@ func (f folder) remove(_ context.Context, name string) error {
 	return nil
 }
 
-func (f folder) lock(context.Context, string, time.Time) error { return errors.ErrUnsupported }
+func (f folder) lock(context.Context, version, time.Time) error { return errors.ErrUnsupported }
 
 func (f folder) hasLocks(context.Context) (bool, error) { return false, nil }

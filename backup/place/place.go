@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,15 +21,22 @@ type storage interface {
 	fmt.Stringer // without credentials
 	// put returns when the file is on stable storage. lockUntil may be zero.
 	put(ctx context.Context, name string, data []byte, lockUntil time.Time) error
-	// get returns up to n bytes. With oldest, they are from the first version of the file that still exists.
-	get(ctx context.Context, name string, off, n int64, oldest bool) ([]byte, error)
-	// list returns the files in and below a folder, with the sizes of their oldest versions.
-	list(ctx context.Context, folder string) (map[string]int64, error)
+	// get returns up to n bytes of a version; "" is the current one.
+	get(ctx context.Context, name, versionID string, off, n int64) ([]byte, error)
+	// list returns the versions of the files whose names begin with a prefix, without delete markers.
+	list(ctx context.Context, prefix string) ([]version, error)
 	// remove deletes all versions of a file. It returns errLocked if one is locked.
 	remove(ctx context.Context, name string) error
-	// lock extends the lock of the oldest version.
-	lock(ctx context.Context, name string, until time.Time) error
+	// lock extends the lock of a version.
+	lock(ctx context.Context, v version, until time.Time) error
 	hasLocks(ctx context.Context) (bool, error)
+}
+
+// version is a version of a file. We write only one. But object lock does not keep others from adding more, and some
+// stores let them choose the date. So nothing but its content tells which one is ours.
+type version struct {
+	name, id, etag string
+	size           int64 // as stored
 }
 
 var errLocked = errors.New("the file is locked")
@@ -44,19 +52,23 @@ type Options struct {
 
 // Place is a backup whose key is known. It is safe for concurrent use.
 type Place struct {
-	files storage
-	key   []byte
+	files   storage
+	keys    [][]byte // the first is used for writing; see readKeys
+	keyFile []byte   // the content of the file with the first
 }
 
 // String returns the address without credentials.
 func (p *Place) String() string { return p.files.String() }
 
-// Object returns the bucket and the key of a file that every backup has. Both are "" for a folder.
-func (p *Place) Object() (bucket, key string) {
-	if b, ok := p.files.(*s3Bucket); ok {
-		return b.bucket, b.prefix + keyFile
+// IsIn reports whether the backup is in a store, for whose objects etag returns the ETag or "".
+func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) (bool, error) {
+	b, ok := p.files.(*s3Bucket)
+	if !ok {
+		return false, nil
 	}
-	return "", ""
+	own := etag(b.bucket, b.prefix+keyFile)
+	versions, err := b.list(ctx, keyFile)
+	return own != "" && slices.ContainsFunc(versions, func(v version) bool { return v.etag == own }), err
 }
 
 // IsFolder reports whether an address names a folder.
@@ -72,7 +84,7 @@ func Open(ctx context.Context, o Options, create bool) (*Place, error) {
 		return nil, err
 	}
 	p := &Place{files: files}
-	if err = p.readKey(ctx, o.Password); create && errors.Is(err, fs.ErrNotExist) {
+	if err = p.readKeys(ctx, o.Password); create && errors.Is(err, fs.ErrNotExist) {
 		err = p.createKey(ctx, o.Password)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -91,45 +103,62 @@ func openStorage(o Options) (storage, error) {
 }
 
 func (p *Place) notThere() error {
-	if _, ok := p.files.(folder); ok {
+	if p.OnDisk() {
 		return fmt.Errorf(`there is no backup in %s: is its disk mounted? ("ozone backup run --new" begins one)`, p)
 	}
 	return fmt.Errorf("there is no backup in %s: is the address right?", p)
 }
 
+// OnDisk reports whether the place is a folder. Its disk may be taken away or swapped at any time.
+func (p *Place) OnDisk() bool {
+	_, ok := p.files.(folder)
+	return ok
+}
+
 // Write encrypts and stores a file. It uses the memory of data, which should come from Buffer. Unless lockUntil is
 // zero, nobody can delete the file before then.
 func (p *Place) Write(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
-	err := p.files.put(ctx, name, seal(p.cipher(name), data), lockUntil)
-	if errors.Is(err, fs.ErrNotExist) {
-		return p.notThere()
+	if p.OnDisk() {
+		if err := p.checkThere(ctx); err != nil {
+			return err
+		}
 	}
-	return p.explain("write", name, err)
+	return p.explain("write", name, p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil))
 }
 
 // Read returns segment i of a file that was written with size bytes.
-//
-// Object lock does not prevent newer versions and delete markers. So if the current version does not decrypt, Read
-// tries the oldest one.
 func (p *Place) Read(ctx context.Context, name string, size, i int64) ([]byte, error) {
-	return p.read(ctx, name, size, i, i+1)
+	return p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
+		return p.segments(ctx, name, id, size, i, i+1)
+	})
 }
 
-// ReadAll returns a whole file that was written with size bytes.
+// ReadAll returns a whole file. size is that with which it was written, or one from List.
 func (p *Place) ReadAll(ctx context.Context, name string, size int64) ([]byte, error) {
-	return p.read(ctx, name, size, 0, segments(size))
+	return p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
+		if segments(size) > 64 { // it may be junk that would fill the memory
+			if _, err := p.segments(ctx, name, id, size, 0, 1); err != nil {
+				return nil, err
+			}
+		}
+		return p.segments(ctx, name, id, size, 0, segments(size))
+	})
 }
 
-func (p *Place) read(ctx context.Context, name string, size, first, end int64) ([]byte, error) {
-	off := first * sealedSegment
-	n := min(end*sealedSegment, sealedSize(size)) - off
-	for _, oldest := range []bool{false, true} {
-		sealed, err := p.files.get(ctx, name, off, n, oldest)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, p.explain("read", name, err)
-		}
-		if data, ok := unseal(p.cipher(name), sealed, first, size); ok && int64(len(sealed)) == n {
-			return data, nil
+// read tries the current version of a file, and then all versions, until one decrypts.
+func (p *Place) read(ctx context.Context, name string, size int64,
+	try func(versionID string, size int64) ([]byte, error)) ([]byte, error) {
+	data, err := try("", size)
+	if !errors.Is(err, ErrDamaged) {
+		return data, p.explain("read", name, err)
+	}
+	versions, err := p.versions(ctx, name)
+	if err != nil {
+		return nil, p.explain("read", name, err)
+	}
+	for _, v := range versions {
+		if data, err = try(v.id, plainSize(v.size)); !errors.Is(err, ErrDamaged) {
+			return data, p.explain("read", name, err)
 		}
 	}
 	if err := p.checkThere(ctx); err != nil {
@@ -138,25 +167,44 @@ func (p *Place) read(ctx context.Context, name string, size, first, end int64) (
 	return nil, fmt.Errorf("%s/%s is %w", p, name, ErrDamaged)
 }
 
-// checkThere tells a backup that lacks files from one whose disk is not mounted.
-func (p *Place) checkThere(ctx context.Context) error {
-	_, err := p.files.get(ctx, keyFile, 0, maxKeyFile, true)
-	if errors.Is(err, fs.ErrNotExist) {
-		return p.notThere()
+// segments returns some segments of a version, or ErrDamaged.
+func (p *Place) segments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
+	off := first * sealedSegment
+	n := min(end*sealedSegment, sealedSize(size)) - off
+	for i := 0; i < len(p.keys) && n > 0; i++ {
+		sealed, err := p.files.get(ctx, name, id, off, n)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		if data, ok := unseal(fileCipher(p.keys[i], name), sealed, first, size); ok && int64(len(sealed)) == n {
+			return data, nil
+		}
 	}
-	return p.explain("read", keyFile, err)
+	return nil, ErrDamaged
 }
 
-// List returns the files in and below a folder, with the sizes with which they were written.
-func (p *Place) List(ctx context.Context, folder string) (map[string]int64, error) {
-	files, err := p.files.list(ctx, folder)
+func (p *Place) versions(ctx context.Context, name string) ([]version, error) {
+	all, err := p.files.list(ctx, name)
+	return slices.DeleteFunc(all, func(v version) bool { return v.name != name }), err
+}
+
+// Files has the sizes with which the versions of each file would have been written.
+type Files map[string][]int64
+
+// Has reports whether a file exists with this size.
+func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[name], int64(size)) }
+
+// List returns the files in and below a folder, whose name ends with a slash.
+func (p *Place) List(ctx context.Context, folder string) (Files, error) {
+	versions, err := p.files.list(ctx, folder)
 	if err != nil {
 		return nil, p.explain("list", folder, err)
 	}
-	for name, stored := range files {
-		files[name] = max(stored-(stored+sealedSegment-1)/sealedSegment*tagSize, 0)
+	files := Files{}
+	for _, v := range versions {
+		files[v.name] = append(files[v.name], plainSize(v.size))
 	}
-	if len(files) == 0 {
+	if len(files) == 0 || p.OnDisk() {
 		err = p.checkThere(ctx)
 	}
 	return files, err
@@ -176,14 +224,13 @@ func (p *Place) HasLocks(ctx context.Context) (bool, error) {
 	return has, p.explain("ask for the object lock of", "", err)
 }
 
-// Lock extends the lock of a file.
+// Lock extends the lock of all versions of a file.
 func (p *Place) Lock(ctx context.Context, name string, until time.Time) error {
-	return p.explain("lock", name, p.files.lock(ctx, name, until))
-}
-
-// LockKey extends the lock of the key, without which no other file can be read.
-func (p *Place) LockKey(ctx context.Context, until time.Time) error {
-	return p.Lock(ctx, keyFile, until)
+	versions, err := p.versions(ctx, name)
+	for i := 0; i < len(versions) && err == nil; i++ {
+		err = p.files.lock(ctx, versions[i], until)
+	}
+	return p.explain("lock", name, err)
 }
 
 func (p *Place) explain(what, name string, err error) error {

@@ -31,7 +31,7 @@ func TestEveryChangeIsNoticed(t *testing.T) {
 		}
 		sizes, err := p.List(t.Context(), "a/")
 		must(t, err)
-		got, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"])
+		got, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"][0])
 		if err != nil || !bytes.Equal(got, data) {
 			t.Fatalf("%d bytes: got %d, %v", size, len(got), err)
 		}
@@ -52,7 +52,7 @@ func TestEveryChangeIsNoticed(t *testing.T) {
 		for how, content := range changes {
 			must(t, os.WriteFile(path, content, 0o600))
 			sizes, _ := p.List(t.Context(), "a/")
-			if _, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"]); !errors.Is(err, ErrDamaged) {
+			if _, err := p.ReadAll(t.Context(), "a/file", sizes["a/file"][0]); !errors.Is(err, ErrDamaged) {
 				t.Errorf("%d bytes, %s: %v", size, how, err)
 			}
 		}
@@ -81,9 +81,38 @@ func TestUnmountedFolder(t *testing.T) {
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("%v were written", left)
 	}
-	must(t, os.Remove(dir+".away/key"))
+	must(t, errors.Join(os.Remove(dir+".away/key"), os.Remove(dir+".away/key.copy")))
 	if _, err := Open(t.Context(), Options{Address: dir + ".away", Password: o.Password}, true); err == nil {
 		t.Error("a backup that has lost its key got a new one")
+	}
+}
+
+func TestKeyFiles(t *testing.T) {
+	dir := t.TempDir()
+	o := Options{Address: dir + "/usb", Password: "long enough"}
+	p, err := Open(t.Context(), o, true)
+	must(t, err)
+	must(t, p.Write(t.Context(), "a/file", []byte("x"), time.Time{}))
+	for _, damaged := range [][]string{nil, {"key"}, {"key.copy"}, {"key", "key.copy"}} {
+		for _, name := range damaged {
+			must(t, os.WriteFile(dir+"/usb/"+name, []byte("rot"), 0o600))
+		}
+		if _, err := Open(t.Context(), o, true); (err == nil) != (len(damaged) < 2) {
+			t.Errorf("without %v: %v", damaged, err)
+		}
+		if mended, err := p.MendKey(t.Context(), "a/file"); err != nil || !slices.Equal(mended, damaged) {
+			t.Errorf("without %v: mended %v, %v", damaged, mended, err)
+		}
+	}
+	must(t, os.Rename(dir+"/usb", dir+"/first"))
+	_, err = Open(t.Context(), o, true) // another disk takes its place
+	must(t, err)
+	_, mend := p.MendKey(t.Context(), "a/file")
+	_, list := p.List(t.Context(), "a/")
+	for _, err := range []error{mend, list, p.Write(t.Context(), "a/new", []byte("x"), time.Time{})} {
+		if !errors.Is(err, ErrOtherKey) {
+			t.Errorf("on another disk: %v", err)
+		}
 	}
 }
 

@@ -49,7 +49,7 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 	var present []*backuppb.Pack
 	var absent string
 	for _, p := range point.Packs() {
-		if files[p.Name] == int64(p.Size) {
+		if files.Has(p.Name, p.Size) {
 			present = append(present, p)
 		} else {
 			absent = p.Name

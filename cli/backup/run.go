@@ -124,6 +124,9 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Plac
 			total += sent
 			c, err = w.Check(ctx)
 		}
+		for _, name := range c.MendedKeys {
+			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", at, name)
+		}
 		for _, damage := range c.Damage {
 			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older points may be incomplete.\n", damage)
 			err = damage

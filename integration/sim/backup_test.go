@@ -2,12 +2,15 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
@@ -255,7 +259,11 @@ func TestPruning(t *testing.T) {
 				oldest := 0
 				if locks {
 					v.attack()
-					at, _ = v.points()
+					at, all := v.points()
+					newest, _, err := backup.Newest(v.ctx(), at, all)
+					if v.must(err); newest.Name() != points[len(points)-1].Name() {
+						t.Errorf("after the attack, the newest point is %s", newest.Name())
+					}
 					oldest = slices.IndexFunc(points, func(p backup.Point) bool { return time.Since(p.Time) < keep })
 				}
 				for _, n := range []int{oldest + 1, len(points)} {
@@ -271,11 +279,19 @@ func TestPruning(t *testing.T) {
 	}
 }
 
-// attack deletes every version that can be deleted, overwrites all files, and hides half of them.
+// attack deletes every version that can be deleted, adds older and newer versions of all files, hides half of them, and
+// adds files that look like later bases.
 func (v *vault) attack() {
 	all := slices.Collect(v.thief.ListObjectsIter(v.ctx(), "vault", minio.ListObjectsOptions{Recursive: true, WithVersions: true}))
 	for i, o := range all {
 		_ = v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{VersionID: o.VersionID, GovernanceBypass: true})
+		older := minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true,
+			Internal: minio.AdvancedPutOptions{SourceMTime: o.LastModified.Add(-time.Hour)}}
+		_, err := v.thief.PutObject(v.ctx(), "vault", o.Key, strings.NewReader("junk"), 4, older)
+		v.must(err)
+		if dir, name := path.Split(o.Key); strings.Contains(dir, "/points/") {
+			v.overwrite(dir+"000000"+name[6:len(name)-7]+"999999Z", 20)
+		}
 		if v.overwrite(o.Key, o.Size+int64(i%3)); i%2 == 0 {
 			v.must(v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{}))
 		}
@@ -390,6 +406,10 @@ func TestTwoWriters(t *testing.T) {
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
+		// An object with the name of the key file does not pass for the backup.
+		c.must(c.s3().MakeBucket(c.ctx(), "vault", minio.MakeBucketOptions{}))
+		_, err := c.s3().PutObject(c.ctx(), "vault", "store/key", strings.NewReader("x"), 1, minio.PutObjectOptions{})
+		c.must(err)
 		at, _ := v.points()
 		p := &process{network: c.net.Process("frozen")}
 		defer p.parts.Close()
@@ -439,6 +459,35 @@ func TestLostBlock(t *testing.T) {
 	})
 }
 
+// TestDisksTakeTurns swaps the disk with the backup under a running store, also while that is idle.
+func TestDisksTakeTurns(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, _ *vault) {
+		usb, away := c.root+"/usb", c.root+"/away"
+		for _, dir := range []string{usb, away} {
+			_, err := place.Open(c.ctx(), c.backup.Place(dir), true)
+			c.must(err)
+		}
+		c.stop("s3g1")
+		c.backup.To = usb
+		c.start("s3g1")
+		for i := range 3 {
+			c.store(fmt.Sprint(i), 100)
+			c.awaitBackup(3 * time.Minute)
+			c.must(errors.Join(os.Rename(usb, usb+".hand"), os.Rename(away, usb), os.Rename(usb+".hand", away)))
+			swapped := time.Now()
+			c.awaitBackup(3 * time.Minute)
+			at, err := place.Open(c.ctx(), c.backup.Place(usb), false)
+			c.must(err)
+			points, err := backup.Points(c.ctx(), at)
+			c.must(err)
+			verdict, err := backup.Verify(c.ctx(), at, points, func(int) {})
+			if err != nil || verdict.Broken != nil || len(points) == 0 || points[len(points)-1].Time.Before(swapped) {
+				t.Fatalf("swap %d: %v, %v, %v", i, points, verdict.Damage, err)
+			}
+		}
+	})
+}
+
 func TestBackupIntoItselfIsRefused(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
@@ -446,6 +495,6 @@ func TestBackupIntoItselfIsRefused(t *testing.T) {
 		v.stop("s3g1")
 		v.backup = v.config()
 		v.start("s3g1")
-		v.awaitProblem(2*time.Minute, "seems to be in this store")
+		v.awaitProblem(2*time.Minute, "is in this store itself")
 	})
 }

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Key is the only file that is not encrypted as a whole.
+// Key is the content of the only files that are not encrypted as a whole.
 type Key struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"` // 1: the password is stretched with Argon2id, 3 passes over 64 MiB in 4 lanes

@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// listOf returns om's list of blocks, in containers of a million. length returns 0 for a block that does not exist.
+func listOf(t rapid.TB, n int, length func(i int) uint64) []ombackup.BlockPage {
+	var list bytes.Buffer
+	err := ombackup.WriteBlocks(&list, func(yield func(uint64, *ompb.ContainerBlock) bool) {
+		for i := range n {
+			if l := length(i); l > 0 && !yield(uint64(1+i/1e6), &ompb.ContainerBlock{Local: 1<<50 + uint64(i), Length: l}) {
+				return
+			}
+		}
+	})
+	pages, readErr := ombackup.ReadBlocks(bufio.NewReader(&list))
+	if err != nil || readErr != nil {
+		t.Fatal(err, readErr)
+	}
+	return pages
+}
+
+// addLacking adds packs as a round does, and calls note before it adds a piece.
+func addLacking(c *Catalog, pages []ombackup.BlockPage, note func(piece, *backuppb.Pack)) {
+	var packs []*backuppb.Pack
+	for plan := range planPacks(c.lacking(pages, nil), packSize) {
+		pack := &backuppb.Pack{}
+		for i, p := range plan {
+			note(p.piece, pack)
+			appendPiece(pack, p.piece, i)
+		}
+		packs = append(packs, pack)
+	}
+	c.add(packs...)
+}
+
+// TestCatalog adds blocks in any order of their ids, and compares the catalog with a map.
+func TestCatalog(t *testing.T) {
+	type where struct {
+		pack   *backuppb.Pack
+		offset uint64
+	}
+	sizes := rapid.SampledFrom([]uint64{1, 1, 1, 4 << 10, unit, unit + 1, pieceSize, pieceSize + 1, 5*pieceSize - 1})
+	rapid.Check(t, func(t *rapid.T) {
+		lengths := rapid.SliceOfN(sizes, 1, 600).Draw(t, "lengths")
+		c, want := NewCatalog(nil), map[piece]where{}
+		for _, step := range []int{rapid.IntRange(2, 5).Draw(t, "step"), 1} {
+			addLacking(c, listOf(t, len(lengths), func(i int) uint64 { return lengths[i] * uint64(max(0, 1-i%step)) }),
+				func(p piece, pack *backuppb.Pack) {
+					if _, twice := want[p]; twice || pack.Size+p.stored() > packSize {
+						t.Fatalf("%+v is sent twice, or does not fit", p)
+					}
+					want[p] = where{pack, pack.Size}
+				})
+		}
+		for p, w := range want {
+			if at, ok := c.find(p.container, p.local, p.number); !ok || at.piece != p || (where{at.pack, at.offset}) != w {
+				t.Fatalf("%+v: found %+v", p, at)
+			}
+		}
+		for i, length := range lengths {
+			if local := 1<<50 + uint64(i); !c.Has(1, local, length) || c.Has(2, local, length) || c.Has(1, local, length+pieceSize) {
+				t.Fatalf("block %d of %d bytes", i, length)
+			}
+		}
+	})
+}
+
+// BenchmarkTenMillionBlocks reports the memory that a base holds besides its packs, and the time for its decisions.
+func BenchmarkTenMillionBlocks(b *testing.B) {
+	pages := listOf(b, 10_000_000, func(int) uint64 { return 4 << 10 })
+	w := &Writer{catalog: NewCatalog(nil), keep: day, packSize: packSize}
+	addLacking(w.catalog, pages, func(piece, *backuppb.Pack) {})
+	for b.Loop() {
+		if lacking := slices.Collect(w.catalog.lacking(pages, w.retire(pages, time.Now()))); len(lacking) > 0 {
+			b.Fatal(len(lacking), "pieces are lacking")
+		}
+	}
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	b.ReportMetric(float64(m.HeapAlloc)/1e6, "MB")
+	runtime.KeepAlive([]any{w, pages})
+}

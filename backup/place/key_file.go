@@ -1,0 +1,144 @@
+package place
+
+import (
+	"bytes"
+	"context"
+	"crypto/cipher"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"golang.org/x/crypto/argon2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+const (
+	// Nothing can be read without the key file, so there are two equal ones.
+	keyFile, keyCopy = "key", "key.copy"
+
+	keyFormat   = 1
+	maxKeyFile  = 4 << 10
+	minPassword = 8
+)
+
+// ErrOtherKey is wrapped by the error for a place that no longer has the key with which it was opened.
+var ErrOtherKey = errors.New("has another key now: was its disk swapped?")
+
+func passwordCipher(password string, salt []byte) cipher.AEAD {
+	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
+}
+
+// keyFiles returns the contents of all versions of both key files.
+func (p *Place) keyFiles(ctx context.Context) (contents map[version][]byte, err error) {
+	versions, err := p.files.list(ctx, keyFile)
+	contents = map[version][]byte{}
+	for _, v := range versions {
+		if err == nil && (v.name == keyFile || v.name == keyCopy) {
+			if contents[v], err = p.files.get(ctx, v.name, v.id, 0, maxKeyFile); errors.Is(err, fs.ErrNotExist) {
+				err = nil // it is empty
+			}
+		}
+	}
+	return contents, err
+}
+
+// readKeys finds the keys that the password opens. There are several if somebody has added the key file of another
+// backup with the same password, or if two writers have begun the backup at the same time.
+func (p *Place) readKeys(ctx context.Context, password string) error {
+	contents, err := p.keyFiles(ctx)
+	if err != nil {
+		return err
+	} else if len(contents) == 0 {
+		return fs.ErrNotExist
+	}
+	var distinct [][]byte
+	for _, content := range contents {
+		distinct = append(distinct, content)
+	}
+	slices.SortFunc(distinct, bytes.Compare)
+	for _, content := range slices.CompactFunc(distinct, bytes.Equal) {
+		var k backuppb.Key
+		if proto.Unmarshal(content, &k) != nil || k.Format != keyFormat {
+			continue
+		}
+		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, 32); ok {
+			p.keys, p.keyFile = append([][]byte{key}, p.keys...), content
+		}
+	}
+	if p.keys == nil {
+		return fmt.Errorf("the password is wrong, or the files %s and %s are both damaged", keyFile, keyCopy)
+	}
+	return nil
+}
+
+func (p *Place) createKey(ctx context.Context, password string) (err error) {
+	if len(password) < minPassword {
+		return fmt.Errorf("the password needs at least %d characters", minPassword)
+	}
+	switch files, err := p.files.list(ctx, ""); {
+	case err != nil:
+		return err
+	case len(files) > 0:
+		return errors.New(`it has no file "key", but is not empty: put that file back, or choose an empty place`)
+	}
+	key, k := make([]byte, 32), &backuppb.Key{Format: keyFormat, Salt: []byte(rand.Text())}
+	_, _ = rand.Read(key) // never fails, see crypto/rand
+	p.keys, k.Sealed = [][]byte{key}, seal(passwordCipher(password, k.Salt), slices.Clone(key))
+	if p.keyFile, err = proto.Marshal(k); err != nil {
+		return err
+	}
+	return p.writeKey(ctx, keyFile, keyCopy)
+}
+
+func (p *Place) writeKey(ctx context.Context, names ...string) error {
+	for _, name := range names {
+		if err := p.files.put(ctx, name, p.keyFile, time.Time{}); err != nil {
+			return p.explain("write", name, err)
+		}
+	}
+	return nil
+}
+
+// badKeys returns the names of the key files that do not have the key in use, and whether both are missing.
+func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err error) {
+	contents, err := p.keyFiles(ctx)
+	bad = []string{keyFile, keyCopy}
+	for v, content := range contents {
+		bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name && bytes.Equal(content, p.keyFile) })
+	}
+	return bad, len(contents) == 0, p.explain("read", keyFile, err)
+}
+
+// checkThere tells a backup that lacks files from one whose disk is not mounted, or has been swapped.
+func (p *Place) checkThere(ctx context.Context) error {
+	switch bad, empty, err := p.badKeys(ctx); {
+	case err != nil || len(bad) < 2:
+		return err
+	case empty:
+		return p.notThere()
+	}
+	return fmt.Errorf("%s %w", p, ErrOtherKey)
+}
+
+// MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
+// witness must show that this is still the same backup.
+func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, err error) {
+	bad, _, err := p.badKeys(ctx)
+	if err == nil && len(bad) == 2 {
+		_, err = p.ReadAll(ctx, witness, 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return bad, p.writeKey(ctx, bad...)
+}
+
+// LockKey extends the lock of the key files.
+func (p *Place) LockKey(ctx context.Context, until time.Time) error {
+	return errors.Join(p.Lock(ctx, keyFile, until), p.Lock(ctx, keyCopy, until))
+}
