@@ -83,7 +83,8 @@ func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 }
 
 // prune deletes the chains that have been replaced for longer than points are kept, and the packs that only they
-// needed. files are the packs, listed before the points. It returns the points that remain.
+// needed. files are the packs, listed before the points. It returns the points that remain, and leaves in files
+// only those that it has deleted.
 //
 // Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
 // parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
@@ -91,6 +92,7 @@ func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) ([]Point, error) {
 	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || state.Restoring { // the restore may read from any point
+		clear(files)
 		return points, err
 	}
 	limit := stampOf(time.Now().Add(-w.keep))

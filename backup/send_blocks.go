@@ -75,36 +75,40 @@ type sending struct {
 	saved      int              // of those, in files of progress
 	savedAt    time.Time
 	unreadable int
-	readError  error // the first one
+	lost       []wanted // the first of those
+	readError  error    // the first one
 }
 
-// sendBlocks adds packs to the catalog until it has all blocks of the pages.
-func (w *Writer) sendBlocks(ctx context.Context, c chain, pages []ombackup.BlockPage, retired map[*backuppb.Pack]bool,
-	kept time.Duration) error {
+// sendBlocks adds packs to the catalog until it has all blocks of the pages, except lost ones if the round accepts that.
+func (w *Writer) sendBlocks(ctx context.Context, r round, c chain, pages []ombackup.BlockPage,
+	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
 	s, lacking := &sending{Writer: w, chain: c, savedAt: time.Now()}, w.catalog.lacking(pages, retired)
-	defer w.keepBlocks(ctx, lacking, kept)()
-	g, ctx := errgroup.WithContext(ctx)
+	defer w.keepBlocks(ctx, lacking, time.Duration(r.KeptNs))()
+	g, running := errgroup.WithContext(ctx)
 	plans := make(chan []wanted)
 	for range packers {
-		g.Go(func() error { return s.sendPacks(ctx, plans) })
+		g.Go(func() error { return s.sendPacks(running, plans) })
 	}
 	for plan := range planPacks(lacking, w.packSize) {
 		select {
 		case plans <- plan:
 			continue
-		case <-ctx.Done():
+		case <-running.Done():
 		}
 		break
 	}
 	close(plans)
-	stopped := ctx.Err()
-	err := cmp.Or(g.Wait(), stopped)
+	stopped := running.Err()
+	err = cmp.Or(g.Wait(), stopped)
 	w.catalog.add(s.packs...)
-	if w.unsaved += len(s.packs); err == nil && s.unreadable > 0 {
-		return fmt.Errorf(`no point was made, because %d %w (%v). If they were only deleted meanwhile, the next round `+
-			`succeeds; otherwise see "ozone admin status"`, s.unreadable, ErrUnreadable, s.readError)
+	if w.unsaved += len(s.packs); err != nil || s.unreadable == 0 {
+		return nil, err
 	}
-	return err
+	if r.acceptLost && s.unreadable <= maxLost && w.allInUse(ctx, s.lost) {
+		return s.lost, nil
+	}
+	return nil, fmt.Errorf(`no point was made, because %d %w, such as %v. If they were only deleted meanwhile, the `+
+		`next round succeeds; otherwise see "ozone admin status"`, s.unreadable, ErrUnreadable, s.readError)
 }
 
 // ErrUnreadable is wrapped by the error of a round that has sent all blocks but some.
@@ -207,8 +211,10 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 			}
 		}
 		s.mu.Lock()
-		s.unreadable++
-		s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d: %w", p.container, p.local, err))
+		if s.unreadable++; len(s.lost) < maxLost {
+			s.lost = append(s.lost, p)
+		}
+		s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d (%s)", p.container, p.local, ozerr.CodeOf(err)))
 		s.mu.Unlock()
 	}
 	return pack

@@ -77,7 +77,7 @@ func (s *Service) serveRestore(ctx context.Context) {
 		if request.Error != "" && !ticks.Sleep(ctx, reopenAfter) { // om has been told by now
 			return
 		}
-		if pause, err = 0, s.servePoint(ctx, state.Restore.GetPoint(), tried); err == nil || ctx.Err() != nil {
+		if pause, err = 0, s.servePoint(ctx, state.Restore, tried); err == nil || ctx.Err() != nil {
 			return
 		}
 		if tried(); request.Error != err.Error() {
@@ -88,8 +88,12 @@ func (s *Service) serveRestore(ctx context.Context) {
 }
 
 // servePoint calls opened when reads are answered.
-func (s *Service) servePoint(ctx context.Context, name string, opened func()) error {
-	at, err := place.Open(ctx, s.cfg.Place(s.cfg.From), false)
+func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, opened func()) error {
+	where, name := s.cfg.Place(s.cfg.From), restored.GetPoint()
+	if ns := restored.GetAttackedNs(); ns != 0 {
+		where.Attacked = time.Unix(0, ns)
+	}
+	at, err := place.Open(ctx, where, false)
 	if err != nil {
 		return err
 	}

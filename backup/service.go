@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
+// lostAfter is for how long rounds must have failed before a block counts as lost.
+const lostAfter = 10 * time.Minute
+
 // Service is the part of a gateway that makes the backup, and serves it during a restore.
 type Service struct {
 	cfg     Config
@@ -29,7 +33,9 @@ type Service struct {
 	node   atomic.Pointer[datanode] // nil unless a restore is served
 	writer atomic.Pointer[Writer]   // nil without the lease
 
-	checked error // of the last check; only backUp uses it
+	// Only backUp uses these two.
+	checked error     // of the last check
+	failing time.Time // since when rounds have been failing
 
 	mu       sync.Mutex
 	complete time.Time // everything before it is in a point
@@ -98,15 +104,20 @@ func (s *Service) step(ctx context.Context) error {
 	}
 	began, err := time.Now(), s.checked
 	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrOtherKey) {
-		err = w.Round(ctx)
+		err = w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter)
 	}
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrOtherKey) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.checked = nil
 	}
 	if err != nil {
+		if !errors.Is(s.checked, place.ErrDamaged) {
+			s.checked = nil // it has had the same cause, and is repeated
+		}
+		s.failing = cmp.Or(s.failing, began)
 		return err
 	}
+	s.failing = time.Time{}
 	s.note(func() { s.complete = began })
 	return s.checked
 }
@@ -132,7 +143,7 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 	if w := s.writer.Load(); w != nil {
 		return w, nil
 	}
-	at, err := place.Open(ctx, s.cfg.Place(s.cfg.To), !place.IsFolder(s.cfg.To))
+	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), !place.IsFolder(s.cfg.To))
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +152,7 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 		return nil, err
 	}
 	s.writer.Store(w)
-	s.note(func() { s.complete, s.verified, s.oldest = w.Last().Time, w.verified, time.Time{} })
+	s.note(func() { s.complete, s.verified, s.oldest = w.complete, w.verified, time.Time{} })
 	return w, nil
 }
 

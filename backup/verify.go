@@ -27,22 +27,28 @@ const (
 type Checked struct {
 	Damage     []error   // of the newest point; the next round replaces what is damaged
 	MendedKeys []string  // key files that were damaged, and have been written again
+	Pruned     int       // files
 	Oldest     time.Time // of the points that remain
 }
 
 // CheckDue reports whether Check should run before the next round: once a day, and before a chain ends because of its
-// age. If points are kept for less than four days, a quarter of that time takes the place of the day.
+// age. If points are kept for less than four days, a quarter of that time takes the place of the day. It is also
+// due while rounds fail, because the place may be full.
 func (w *Writer) CheckDue() bool {
 	period := min(day, w.keep/4)
 	ends := time.Since(w.last.chain.start.time()) >= period && w.verified.Before(w.last.Time)
-	rested := time.Since(w.checked).Abs() > period/24 // a check that keeps failing would read many packs
-	return w.header.Index > 0 && rested && (ends || time.Since(w.verified).Abs() > period)
+	rested := time.Since(w.checked).Abs() >= min(w.checkPause, period/24)
+	due := w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
+	return rested && (due || w.verified.Before(w.checked) || (w.failed && !w.last.Time.IsZero()))
 }
 
-// Check verifies the newest point, which Round must have made: that all its files exist, that its metadata can be
+// Check verifies the newest point: that all its files exist, that its metadata can be
 // read, and a sample of its packs. If nothing is damaged, it prunes the backup.
 func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
-	w.checked = time.Now()
+	if w.last.Time.IsZero() {
+		return c, nil
+	}
+	w.checked, w.checkPause = time.Now(), min(max(2*w.checkPause, 30*time.Second), day)
 	if c.MendedKeys, err = w.at.MendKey(ctx, w.last.Name()); err != nil {
 		return c, err
 	}
@@ -88,7 +94,10 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		return c, nil
 	}
 	if points, err = w.prune(ctx, points, files); err == nil {
-		w.verified, c.Oldest = time.Now(), points[0].Time
+		w.verified, c.Oldest, c.Pruned = time.Now(), points[0].Time, len(files)
+		if !w.failed {
+			w.checkPause = 0
+		}
 	}
 	return c, err
 }
@@ -153,7 +162,10 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		maps.Copy(damaged, found)
 		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
 		for _, f := range l.Files {
-			if slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged) {
+			if f.Lost > 0 {
+				damaged["lost"] = errors.New("some points lack objects that the store could not read")
+			}
+			if f.Lost > 0 || slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged) {
 				break
 			}
 			intact[c]++

@@ -57,14 +57,26 @@ type Writer struct {
 	unsaved  int      // how many packs at the end of the catalog are in no point yet
 	progress []string // files that list those
 	failed   bool     // the last round
+	lost     []wanted // what the newest point lacks
 
-	last     Point           // the newest point that is known; zero if there is none
-	header   ombackup.Header // of that point; zero: its chain cannot be continued
-	excess   int64           // bytes by which the changes in the chain exceed half of its base
-	verified time.Time       // when the last check has succeeded
-	checked  time.Time       // when it began, with whatever result
+	last       Point           // the newest point that is known; zero if there is none
+	complete   time.Time       // its time when the Writer was made, unless it lacks blocks
+	header     ombackup.Header // of that point; zero: its chain cannot be continued
+	excess     int64           // bytes by which the changes in the chain exceed half of its base
+	verified   time.Time       // when the last check has succeeded
+	checked    time.Time       // when it began, with whatever result
+	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
 	sent, needed atomic.Uint64
+}
+
+// OpenForWriting is place.Open, with advice for a place that has no backup yet.
+func OpenForWriting(ctx context.Context, where place.Options, create bool) (*place.Place, error) {
+	at, err := place.Open(ctx, where, create)
+	if errors.Is(err, place.ErrNotThere) {
+		err = fmt.Errorf(`%w ("ozone backup run --new" begins one)`, err)
+	}
+	return at, err
 }
 
 // NewWriter reads what a backup already has.
@@ -87,6 +99,9 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	}
 	if newest != nil {
 		w.last, w.catalog = newest.Point, NewCatalog(newest.Packs())
+		if newest.Files[len(newest.Files)-1].Lost == 0 {
+			w.complete = newest.Time
+		}
 		if ns := newest.Files[0].VerifiedNs; ns > 0 {
 			w.verified = time.Unix(0, ns)
 		}
@@ -142,11 +157,12 @@ func (w *Writer) Last() Point { return w.last }
 func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.needed.Load() }
 
 // Round makes a point with everything that the store had acknowledged before the call. If nothing has changed, it
-// makes no request to the place. After an error, the next round does not send the same blocks again.
+// makes no request to the place. After an error, the next round does not send the same blocks again. With
+// acceptLost it also makes a point if the store cannot read some blocks, and then returns ErrIncomplete.
 //
-// Invariant: a point is written only after all blocks that have a reference at its index are in its packs. om lists
-// them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
-func (w *Writer) Round(ctx context.Context) (err error) {
+// Invariant: a point is written only after all other blocks that have a reference at its index are in its packs. om
+// lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
+func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 	defer func() { w.failed = err != nil }()
 	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
 	if err != nil {
@@ -157,17 +173,26 @@ func (w *Writer) Round(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if w.failed { // while rounds keep failing, they must not fill the place with metadata
+	r := round{state, acceptLost}
+	if w.retryLost(ctx); w.failed { // while rounds keep failing, they must not fill the place with metadata
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
-			return w.sendBlocks(ctx, w.next(h).chain, blocks, nil, time.Duration(state.KeptNs))
+			_, err := w.sendBlocks(ctx, r, w.next(h).chain, blocks, nil)
+			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, metadata io.Reader) error {
-		return w.addPoint(ctx, state, h, blocks, metadata)
+	err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, metadata io.Reader) error {
+		return w.addPoint(ctx, r, h, blocks, metadata)
 	})
+	return cmp.Or(err, w.incomplete())
+}
+
+// round has what the steps of a round share.
+type round struct {
+	*ompb.BackupState
+	acceptLost bool
 }
 
 // withChanges calls f with om's answer, unless nothing has changed.
@@ -186,7 +211,7 @@ func (w *Writer) withChanges(ctx context.Context,
 	return f(h, blocks, in)
 }
 
-func (w *Writer) addPoint(ctx context.Context, state *ompb.BackupState, h ombackup.Header, blocks []ombackup.BlockPage,
+func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
 	metadata io.Reader) error {
 	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
 	size, err := w.writeMetadata(ctx, point.chain, file, metadata)
@@ -197,13 +222,20 @@ func (w *Writer) addPoint(ctx context.Context, state *ompb.BackupState, h omback
 	if point.IsBase() {
 		retired = w.retire(blocks, h.Time)
 	}
-	if err := w.sendBlocks(ctx, point.chain, blocks, retired, time.Duration(state.KeptNs)); err != nil {
+	// A block that cannot be read may be in a retired pack. The round after a failure retires none that has one.
+	r.acceptLost = r.acceptLost && w.failed
+	lost, err := w.sendBlocks(ctx, r, point.chain, blocks, retired)
+	if err != nil {
 		return err
 	}
+	if !point.IsBase() {
+		lost = append(lost, w.lost...)
+	}
+	file.Lost = uint64(len(lost))
 	catalog, excess := w.catalog, w.excess+size
 	if file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]; point.IsBase() {
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
-		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, state.SecretKey
+		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, r.SecretKey
 		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
@@ -213,7 +245,7 @@ func (w *Writer) addPoint(ctx context.Context, state *ompb.BackupState, h omback
 	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
 		return err
 	}
-	w.last, w.header, w.catalog, w.excess, w.unsaved = point, h, catalog, excess, 0
+	w.last, w.header, w.catalog, w.excess, w.unsaved, w.lost = point, h, catalog, excess, 0, lost
 	w.removeProgress(ctx)
 	return nil
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -76,4 +77,15 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 		return nil, ozerr.New(ozerr.Internal, "the datanode has sent no checksums of 256 KiB")
 	}
 	return f.list.sums, nil
+}
+
+// BlockInUse reports whether a version, a past version or a part refers to a block.
+func (c *Client) BlockInUse(ctx context.Context, container, local uint64) (bool, error) {
+	op := &ompb.ListContainerBlocks{Container: container, AfterLocal: local - 1, Limit: 1}
+	resp, err := c.submit(ctx, ompb.New(op))
+	if errors.Is(err, ozerr.ContainerNotFound) {
+		return false, nil
+	}
+	blocks := resp.GetContainerBlocks().GetBlocks()
+	return len(blocks) > 0 && blocks[0].Local == local && !blocks[0].Freed, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
@@ -135,6 +136,10 @@ func TestFireOnOneMachine(t *testing.T) {
 	admin.refuses("backup wait", "trial")
 	check(t, store.interrupt())
 
+	check(t, os.MkdirAll(dir+"/new1/om/restoring", 0o700)) // as after a restore that was killed
+	for _, folders := range []string{"/new1", "/new{1...4}"} {
+		offline.refuses("local run --s3g-port 0 --om-port 0 --data-dir "+dir+folders, "has not finished")
+	}
 	offline.run("backup restore "+usb+" "+dir+"/new{1...4}", "ozone server")
 	store, admin = start("new{1...4}", "mini.backup.to="+usb)
 	p.check(store.endpoint)
@@ -145,11 +150,30 @@ func TestFireOnOneMachine(t *testing.T) {
 	check(t, os.Rename(usb+".away", usb))
 	admin.run("backup resume")
 	admin.awaitOutput("backup list "+usb, "of the store that was restored")
+	store.kill()
+
+	packs, _ := filepath.Glob(usb + "/packs/*/*")
+	for _, name := range packs {
+		if content, _ := os.ReadFile(name); len(content) > 9<<20 {
+			content[len(content)/2] ^= 1
+			check(t, os.WriteFile(name, content, 0o600))
+		}
+	}
+	offline.run("backup restore " + usb + " " + dir + "/damaged{1...4}")
+	_, admin = start("damaged{1...4}", "mini.backup.from="+usb)
+	admin.await("the restore ends without some objects", func() bool {
+		out, err := admin.try("backup wait")
+		if err == nil {
+			t.Fatal(out)
+		}
+		return strings.Contains(err.Error(), "some objects cannot be read")
+	})
 }
 
 // TestFireInACluster loses a secure cluster with three oms, and restores it from a bucket with object lock onto
 // another. The bucket is in the real MinIO if that is installed.
 func TestFireInACluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	place := "http://vault:vault-secret@" + startVault(t) + "/vault/store"

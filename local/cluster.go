@@ -28,6 +28,7 @@ package local
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -122,6 +124,9 @@ func (c *Cluster) announce() {
 		return
 	}
 	store := discovery.Store{OM: c.OMAddress(), AdminKey: c.AdminKeyFile(), Data: c.DataDir()}
+	if !c.sseKeyConfigured() {
+		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
+	}
 	for _, dir := range c.Folders() {
 		if key := c.adminKeyIn(dir); key != store.AdminKey {
 			store.Spares = append(store.Spares, key)

@@ -22,6 +22,7 @@ const requestTimeout = 20 * time.Minute
 type s3Bucket struct {
 	s3             *minio.Client
 	bucket, prefix string // the prefix is "" or ends with a slash
+	attacked       time.Time
 }
 
 func openBucket(o Options) (*s3Bucket, error) {
@@ -41,7 +42,7 @@ func openBucket(o Options) (*s3Bucket, error) {
 	if err != nil || bucket == "" || (scheme != "http" && scheme != "https") { // err may quote a part of the secret
 		return nil, errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
 	}
-	return &s3Bucket{s3, bucket, prefix}, nil
+	return &s3Bucket{s3, bucket, prefix, o.Attacked}, nil
 }
 
 func (b *s3Bucket) String() string {
@@ -60,6 +61,9 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 }
 
 func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {
+	if versionID == "" && !b.attacked.IsZero() { // the caller goes on with the listed versions
+		return nil, fs.ErrNotExist
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	o := minio.GetObjectOptions{VersionID: versionID}
@@ -108,7 +112,7 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 
 func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
 	err = b.versions(ctx, prefix, func(name string, v minio.ObjectInfo) {
-		if !v.IsDeleteMarker && name != "" {
+		if !v.IsDeleteMarker && name != "" && (b.attacked.IsZero() || v.LastModified.Before(b.attacked)) {
 			files = append(files, version{name, v.VersionID, strings.Trim(v.ETag, `"`), v.Size})
 		}
 	})

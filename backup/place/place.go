@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // ErrDamaged is wrapped by the error for a file that is missing or does not decrypt. Trying again will not help.
 var ErrDamaged = errors.New("missing or damaged")
+
+// ErrNotThere is wrapped by the error for a place without key files.
+var ErrNotThere = errors.New("there is no backup")
 
 // storage is a folder or a bucket. Names have slashes. A missing file is fs.ErrNotExist.
 type storage interface {
@@ -46,6 +50,8 @@ type Options struct {
 	// Address is a folder, or a URL such as https://KEY:SECRET@s3.example.com/bucket/prefix.
 	Address  string
 	Password string
+	// Attacked hides all that was stored after it, unless it is zero. An attacker may have known the password.
+	Attacked time.Time
 	// Transport makes the requests to a bucket; nil: the default one.
 	Transport http.RoundTripper
 }
@@ -72,7 +78,10 @@ func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) 
 }
 
 // IsFolder reports whether an address names a folder.
-func IsFolder(address string) bool { return !strings.Contains(address, "://") }
+func IsFolder(address string) bool {
+	before, _, hasAt := strings.Cut(address, "@") // a URL may lack its scheme, and must not be shown as a path
+	return !strings.Contains(address, "://") && (!hasAt || !strings.Contains(before, ":") || filepath.IsAbs(address))
+}
 
 // Open opens a backup. With create, it begins a new one if the place is empty.
 func Open(ctx context.Context, o Options, create bool) (*Place, error) {
@@ -96,17 +105,19 @@ func Open(ctx context.Context, o Options, create bool) (*Place, error) {
 }
 
 func openStorage(o Options) (storage, error) {
-	if IsFolder(o.Address) {
-		return openFolder(o.Address)
+	if !IsFolder(o.Address) {
+		return openBucket(o)
+	} else if !o.Attacked.IsZero() {
+		return nil, errors.New("a folder keeps no earlier versions of its files, so it cannot go back before an attack")
 	}
-	return openBucket(o)
+	return openFolder(o.Address)
 }
 
 func (p *Place) notThere() error {
 	if p.OnDisk() {
-		return fmt.Errorf(`there is no backup in %s: is its disk mounted? ("ozone backup run --new" begins one)`, p)
+		return fmt.Errorf("%w in %s: is its disk mounted?", ErrNotThere, p)
 	}
-	return fmt.Errorf("there is no backup in %s: is the address right?", p)
+	return fmt.Errorf("%w in %s: is the address right?", ErrNotThere, p)
 }
 
 // OnDisk reports whether the place is a folder. Its disk may be taken away or swapped at any time.
@@ -136,7 +147,7 @@ func (p *Place) Read(ctx context.Context, name string, size, i int64) ([]byte, e
 // ReadAll returns a whole file. size is that with which it was written, or one from List.
 func (p *Place) ReadAll(ctx context.Context, name string, size int64) ([]byte, error) {
 	return p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		if segments(size) > 64 { // it may be junk that would fill the memory
+		if segments(size) > 32 { // it may be junk that would fill the memory
 			if _, err := p.segments(ctx, name, id, size, 0, 1); err != nil {
 				return nil, err
 			}

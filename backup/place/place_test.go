@@ -121,9 +121,10 @@ func TestAddresses(t *testing.T) {
 		"https://id:se/cr@et+@s3.example.com/bucket/a/b/": "https://s3.example.com/bucket/a/b",
 		"http://localhost:9000/bucket":                    "http://localhost:9000/bucket",
 		"https://id:secret@s3.example.com":                "",
+		"id:secret@s3.example.com/bucket":                 "",
 		"s3://id:secret@bucket/prefix":                    "",
 	} {
-		b, err := openBucket(Options{Address: address})
+		b, err := openStorage(Options{Address: address})
 		if (want == "") != (err != nil) || (err == nil && b.String() != want) || (err != nil && strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%s: %v, %v", address, b, err)
 		}

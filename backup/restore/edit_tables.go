@@ -47,8 +47,11 @@ func (e *edit) apply(tx *table.Txn) {
 		table.Containers.Put(tx, id, c)
 	}
 	_, e.Objects = state.TotalUsage(tx)
-	table.Restore.Put(tx, nil,
-		&ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true})
+	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true}
+	if !e.Attacked.IsZero() {
+		row.AttackedNs = e.Attacked.UnixNano()
+	}
+	table.Restore.Put(tx, nil, row)
 }
 
 func keysOf(rows *table.Iter) (keys [][]byte) {

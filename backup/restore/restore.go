@@ -28,6 +28,8 @@ type Options struct {
 	Trial bool
 	// Incomplete accepts a point that lacks blocks.
 	Incomplete bool
+	// Attacked is that of the place's options. The store will use it too.
+	Attacked time.Time
 	// Progress is called with the number of bytes of metadata that have been read.
 	Progress func(bytes int)
 }
@@ -47,12 +49,12 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		return Result{}, err
 	}
 	var present []*backuppb.Pack
-	var absent string
+	why := "the store could not read them when the point was made"
 	for _, p := range point.Packs() {
 		if files.Has(p.Name, p.Size) {
 			present = append(present, p)
 		} else {
-			absent = p.Name
+			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", at, p.Name)
 		}
 	}
 	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: point.Files, progress: o.Progress})
@@ -66,8 +68,8 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		case tx.Err() != nil:
 			return tx.Err()
 		case e.Lacking > 0 && !o.Incomplete:
-			return fmt.Errorf("%d blocks of this point are in files that are missing or have the wrong size, such as "+
-				"%s/%s. Choose another point with --at, or restore the rest with --incomplete", e.Lacking, at, absent)
+			return fmt.Errorf("this point lacks %d blocks: %s. Choose another point with --at, or restore the rest "+
+				"with --incomplete", e.Lacking, why)
 		}
 		return e.checkRoom()
 	})

@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"cmp"
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -37,7 +40,7 @@ restore also goes on without this command.
 						return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
 					case !state.Restoring:
 						bar.Close()
-						return s.Printf("All objects are on the disks. The backup is not read any more.\n")
+						return reportEnd(cmd.Context(), s, store.Client)
 					case state.Trial:
 						return ozerr.New(ozerr.InvalidRequest,
 							`a trial restore copies nothing to the disks until "ozone backup resume"`)
@@ -55,6 +58,16 @@ restore also goes on without this command.
 			})
 		},
 	}
+}
+
+// reportEnd fails if the restore has ended without some objects.
+func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
+	lost := func(client.MissingObject) error {
+		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read, because the "+
+			`backup lacks them: "ozone admin container report" lists them`)
+	}
+	err := cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost))
+	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {

@@ -43,12 +43,15 @@ func failed(err error) error {
 }
 
 // open opens a backup and lists its points, of which it must have one.
-func open(ctx context.Context, s *cli.Session, address string) (*place.Place, []backup.Point, error) {
+func open(ctx context.Context, s *cli.Session, address string,
+	attacked time.Time) (*place.Place, []backup.Point, error) {
 	settings, err := s.Config()
 	if err != nil {
 		return nil, nil, err
 	}
-	at, err := place.Open(ctx, backup.FromConf(settings).Place(address), false)
+	where := backup.FromConf(settings).Place(address)
+	where.Attacked = attacked
+	at, err := place.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
 	}
@@ -73,7 +76,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, points, err := open(cmd.Context(), s, args[0])
+			_, points, err := open(cmd.Context(), s, args[0], time.Time{})
 			for first, i := 0, 0; i < len(points) && err == nil; i++ {
 				p := points[i]
 				if !all && i+1 < len(points) && timeOf(points[i+1])[:10] == timeOf(p)[:10] &&
@@ -105,7 +108,7 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 
   ozone backup verify /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, points, err := open(cmd.Context(), s, args[0])
+			at, points, err := open(cmd.Context(), s, args[0], time.Time{})
 			if err != nil {
 				return err
 			}

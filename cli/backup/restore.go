@@ -26,6 +26,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/local/disks"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
 
 const restoreLong = `Prepare a new store from the newest point of a backup. This fetches only the metadata. When you
@@ -44,8 +45,8 @@ sends no events and applies no lifecycle rules.
 type restoring struct {
 	*cli.Session
 	restore.Options
-	at      string
-	folders []string // none for a cluster
+	at      time.Time // zero: the newest point
+	folders []string  // none for a cluster
 }
 
 func newRestoreCommand(s *cli.Session) *cobra.Command {
@@ -77,12 +78,21 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.at, "at", "", `the last point up to this `+"`time`"+`, such as "2 hours ago" or "2026-12-24 18:00"`)
+	f.Var(cli.Parsed(&r.at, "time", "", parseTime), "at", `the last point up to this time, such as "2 hours ago"`)
+	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
 	f.BoolVar(&r.Trial, "trial", false, "read the objects from the backup, and do not copy them to the disks")
 	f.BoolVar(&r.Incomplete, "incomplete", false, "restore a point although some of its objects are missing")
 	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first om (ozone.om.db.dirs)")
 	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that om (default: ozone.om.node.id)")
 	return cmd
+}
+
+func parseTime(text string) (time.Time, error) {
+	t, ok := sh.ParseTime(text, time.Now())
+	if !ok {
+		return t, errors.New(`use a time such as 10:05, "yesterday 18:00" or "2026-12-24 18:00"`)
+	}
+	return t, nil
 }
 
 // keysDir returns where the keys of server-side encryption go.
@@ -95,22 +105,18 @@ func (r *restoring) keysDir() string {
 
 // choose returns the newest point that can be read and is not after --at.
 func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
-	limit, ok := sh.ParseTime(r.at, time.Now())
-	if !ok && r.at != "" {
-		return nil, nil, cli.Usagef(`--at needs a time such as 10:05, "yesterday 18:00" or "2026-12-24 18:00"`)
-	}
-	at, points, err := open(ctx, r.Session, address)
+	at, points, err := open(ctx, r.Session, address, r.Attacked)
 	if err != nil {
 		return nil, nil, err
 	}
 	oldest := points[0]
-	points = slices.DeleteFunc(points, func(p backup.Point) bool { return ok && p.Time.After(limit) })
+	points = slices.DeleteFunc(points, func(p backup.Point) bool { return !r.at.IsZero() && p.Time.After(r.at) })
 	if len(points) == 0 {
 		return nil, nil, ozerr.New(ozerr.InvalidArgument, "the oldest point is from %s", timeOf(oldest))
 	}
 	point, damage, err := backup.Newest(ctx, at, points)
 	if err != nil || point == nil {
-		return nil, nil, failed(cmp.Or(err, errors.Join(damage...)))
+		return nil, nil, failed(cmp.Or(append([]error{err}, damage...)...))
 	}
 	for _, d := range damage {
 		fmt.Fprintf(r.Err, "Warning: newer points are skipped, because %v.\n", d)
@@ -128,8 +134,12 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 	if r.folders != nil {
 		r.Dir = filepath.Join(r.folders[0], "om")
 	}
-	if r.Free, err = prepare(r.folders); err == nil {
-		_, err = prepare([]string{r.Dir})
+	ignored := []string{"lost+found"}
+	if raftnode.CheckNotRestoring(r.Dir) != nil { // this is a second attempt
+		ignored = append(ignored, "om", "restoring", "in_use.lock", "secret.key", disks.SSEKey)
+	}
+	if r.Free, err = prepare(r.folders, ignored); err == nil {
+		_, err = prepare([]string{r.Dir}, ignored)
 	}
 	if err != nil {
 		return restore.Result{}, err
@@ -169,7 +179,7 @@ func secretKeyFile(key []byte) []byte {
 }
 
 // prepare creates empty folders, and returns how many bytes each can take.
-func prepare(folders []string) (free []uint64, err error) {
+func prepare(folders, ignored []string) (free []uint64, err error) {
 	var devices []uint64
 	sharers := map[uint64]uint64{}
 	for _, dir := range folders {
@@ -177,7 +187,8 @@ func prepare(folders []string) (free []uint64, err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }); i >= 0 {
+		i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(ignored, e.Name()) })
+		if i >= 0 {
 			return nil, fmt.Errorf("%s has %q: a store is restored only into empty folders", dir, entries[i].Name())
 		}
 		if err := disks.CheckMounted(dir, ""); err != nil {
@@ -210,7 +221,9 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
 			english.Plural(int(result.Lacking), "block is", "blocks are"))
 	}
-	if len(result.Changed) > 0 && !r.Trial {
+	if len(result.Changed) > 0 && !r.Trial && len(r.folders) == 1 {
+		b.WriteString("With one folder, all objects have a single copy.\n")
+	} else if len(result.Changed) > 0 && !r.Trial {
 		fmt.Fprintf(&b, "There are too few disks for the redundancy of these buckets, so they get the default: %s\n",
 			strings.Join(result.Changed[:min(len(result.Changed), 20)], " "))
 	}
@@ -218,12 +231,15 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 		b.WriteString("Some buckets have one copy. \"ozone sh bucket set-replication-config\" gives them more.\n")
 	}
 	base, address := point.Files[0], at.String()
+	if base.EncryptionKeys == nil {
+		b.WriteString("This point has no keys for server-side encryption. If the store had any, name them again.\n")
+	}
 	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
 		address = scheme + "://KEY:SECRET@" + rest
 	}
 	const start = "Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n"
 	setting := "OZONE_BACKUP_TO"
-	if r.Trial {
+	if r.Trial || !r.Attacked.IsZero() {
 		setting = "OZONE_BACKUP_FROM"
 	}
 	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -25,7 +23,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/local/disks"
 )
 
 // attempts is how many rounds the command makes at most. Each has less to send than the one before.
@@ -54,10 +51,10 @@ mini.backup.keep (30 days). An interrupted run continues where it was.
 				}
 				if store.EncryptionKeys == nil && !withoutKeys {
 					return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here: "+
-						"name them with -D ozone.s3g.sse.key.file=FILE, or add --without-keys if there are none")
+						"set OZONE_SSE_KEYS or ozone.s3g.sse.key.file, or add --without-keys if there are none")
 				}
 				cfg := backup.FromConf(settings)
-				at, err := place.Open(cmd.Context(), cfg.Place(args[0]), create)
+				at, err := backup.OpenForWriting(cmd.Context(), cfg.Place(args[0]), create)
 				if err != nil {
 					return failed(err)
 				}
@@ -96,13 +93,10 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	keys, err := backup.EncryptionKeys(settings)
 	stores := discovery.Find(s.Running)
 	i := slices.IndexFunc(stores, func(r discovery.Store) bool { return cli.SameOM(r.OM, om) })
-	if keys != nil || err != nil || i < 0 {
+	if keys != nil || err != nil || i < 0 || stores[i].EncryptionKeys == "" {
 		return keys, err
 	}
-	if keys, err = os.ReadFile(filepath.Join(stores[i].Data, disks.SSEKey)); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return keys, err
+	return os.ReadFile(stores[i].EncryptionKeys)
 }
 
 func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {
@@ -118,20 +112,20 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Plac
 	})()
 	var total uint64
 	for attempt := 1; ; attempt++ {
-		var c backup.Checked
-		err := w.Round(ctx)
-		if sent, _ := w.Progress(); err == nil {
-			total += sent
-			c, err = w.Check(ctx)
-		}
+		err := w.Round(ctx, attempt == attempts)
+		sent, _ := w.Progress()
+		total += sent
+		c, unchecked := w.Check(ctx) // also after a failure, because it may free space
+		again := errors.Is(err, backup.ErrUnreadable) || len(c.Damage) > 0 || (err != nil && c.Pruned > 0)
+		err = cmp.Or(err, unchecked)
 		for _, name := range c.MendedKeys {
 			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", at, name)
 		}
 		for _, damage := range c.Damage {
 			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older points may be incomplete.\n", damage)
-			err = damage
+			err = cmp.Or(err, damage)
 		}
-		switch again := errors.Is(err, place.ErrDamaged) || errors.Is(err, backup.ErrUnreadable); {
+		switch {
 		case err == nil:
 			bar.Close()
 			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,

@@ -124,7 +124,7 @@ func TestEveryPointRestores(t *testing.T) {
 		stop()
 		writing.Wait()
 		v.set(func() { v.rate, v.loses = 0, 0 })
-		e.awaitBackup(5 * time.Minute)
+		e.awaitBackup(70 * time.Minute) // after many failures, the next check may be an hour away
 		e.kill(servers...)
 		at, points := v.points()
 		e.note("%d changes, %d points", len(history.until), len(points))
@@ -349,6 +349,11 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		withHook(original).stop("om1")
 		original.startSite()
 		want := objects{"kept": original.store("kept", 2<<20), "old": original.store("old", 100)}
+		original.createBucket("undone", "", 3*time.Minute)
+		_, err := original.admin.PutObject(original.ctx(), client.KeyRef{BucketRef: client.S3Bucket("undone"), Key: "k"},
+			strings.NewReader("past"), client.PutOptions{})
+		original.must(err)
+		original.must(original.s3().RemoveObject(original.ctx(), "undone", "k", minio.RemoveObjectOptions{}))
 		rules := lifecycle.Configuration{Rules: []lifecycle.Rule{{ID: "r", Status: "Enabled",
 			RuleFilter: lifecycle.Filter{Prefix: "old"}, Expiration: lifecycle.Expiration{Days: 15}}}}
 		original.must(original.s3().SetBucketLifecycle(original.ctx(), bucket.Bucket, &rules))
@@ -371,6 +376,9 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 			t.Error("a paused store sends events")
 		}
 		c.wantContents(c.contents(), want)
+		if status, err := c.admin.Status(c.ctx()); err != nil || status.PastBytes != 4 {
+			t.Errorf("the history of a paused store has %d bytes: %v", status.PastBytes, err)
+		}
 		state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
 		if requests := v.takeRequests(); err != nil || state.BytesLeft < 2<<20 || len(requests) != 1 || requests[http.MethodGet] == 0 {
 			t.Errorf("a trial restore has sent %v: %v, %v", requests, state, err)
@@ -418,7 +426,7 @@ func TestTwoWriters(t *testing.T) {
 		c.must(err)
 		for i := range 4 {
 			want[fmt.Sprint(i)] = c.store(fmt.Sprint(i), 1<<20)
-			c.must(frozen.Round(c.ctx()))
+			c.must(frozen.Round(c.ctx(), false))
 			_, err := frozen.Check(c.ctx())
 			c.must(err)
 			want["a"] = c.store("a", 2<<20)
@@ -433,9 +441,11 @@ func TestTwoWriters(t *testing.T) {
 	})
 }
 
-// TestLostBlock checks that a block which the store has lost prevents points, but neither keeps other data from being
-// sent nor fills the place.
+// TestLostBlock checks that a block which the store has lost neither keeps other data out of the backup, nor fills the
+// place, and that no point without it counts as complete.
 func TestLostBlock(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		_, before := v.points()
@@ -453,14 +463,76 @@ func TestLostBlock(t *testing.T) {
 		if _, points := v.points(); len(points) != len(before) || uploaded < 2<<20 || v.uploaded != uploaded {
 			t.Errorf("%d points, then %d; %d bytes were sent, then %d", len(before), len(points), uploaded, v.uploaded)
 		}
+		c.awaitProblem(8*time.Minute, "has everything except 1 pieces")
+		at, points := v.points()
+		point, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		_, err = restore.Restore(v.ctx(), at, point, restore.Options{Dir: v.newDir(), ID: "om1", Progress: func(int) {}})
+		verdict, _ := backup.Verify(v.ctx(), at, points, func(int) {})
+		if err == nil || !strings.Contains(err.Error(), "lacks 1 blocks") || !slices.Contains(verdict.Broken, point.Point) {
+			t.Errorf("restore: %v; verify: %v", err, verdict.Broken)
+		}
 		c.remove("lost")
 		c.awaitBackup(3 * time.Minute)
 		c.wantContents(v.tryPoint(v.points()), want)
 	})
 }
 
+// TestAttackerWithThePassword replaces all files with ones that decrypt.
+func TestAttackerWithThePassword(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	withBackup(t, true, nil, func(c *cluster, v *vault) {
+		want := objects{"a": c.store("a", 2<<20)}
+		c.awaitBackup(2 * time.Minute)
+		time.Sleep(time.Second)
+		v.attacked = time.Now()
+		time.Sleep(time.Second)
+		c.store("a", 100)
+		c.awaitBackup(2 * time.Minute)
+		forger, err := place.Open(v.ctx(), v.config().Place(vaultAddress), false)
+		v.must(err)
+		for _, folder := range []string{"packs/", "points/"} {
+			files, err := forger.List(v.ctx(), folder)
+			v.must(err)
+			for name, sizes := range files {
+				v.must(forger.Write(v.ctx(), name, make([]byte, sizes[0]), time.Time{}))
+			}
+		}
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+// TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
+func TestFullPlaceIsPruned(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		for range 3 {
+			c.store("a", 1<<20)
+			c.awaitBackup(2 * time.Minute)
+			c.stop("s3g1")
+			c.start("s3g1")
+		}
+		c.awaitBackup(2 * time.Minute)
+		c.stop("s3g1")
+		time.Sleep(2 * time.Minute)
+		v.set(func() { v.full = true })
+		c.backup.Keep = time.Minute
+		c.start("s3g1")
+		c.await("only the last version is left", 3*time.Minute, func() error {
+			if packs := v.files("packs/"); len(packs) != 1 {
+				return fmt.Errorf("%v", packs)
+			}
+			return nil
+		})
+	})
+}
+
 // TestDisksTakeTurns swaps the disk with the backup under a running store, also while that is idle.
 func TestDisksTakeTurns(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		usb, away := c.root+"/usb", c.root+"/away"
 		for _, dir := range []string{usb, away} {

@@ -85,13 +85,15 @@ func (c *cluster) s3() *minio.Client {
 // vault is the S3 store that has the backup, and the link to it.
 type vault struct {
 	*cluster
-	direct http.RoundTripper
-	thief  *minio.Client // of somebody who has stolen the key of the backup
+	direct   http.RoundTripper
+	attacked time.Time     // for restores
+	thief    *minio.Client // of somebody who has stolen the key of the backup
 
 	mu       sync.Mutex
 	rate     float64 // bytes a second, 0: no limit
 	busy     time.Time
 	down     bool
+	full     bool
 	loses    int // one in so many responses; 0: none
 	requests map[string]int
 	uploaded int64
@@ -127,7 +129,7 @@ func (v *vault) RoundTrip(r *http.Request) (*http.Response, error) {
 	var fails, loses bool
 	v.set(func() {
 		v.requests[r.Method]++
-		fails, loses = v.down, v.loses > 0 && rand.IntN(v.loses) == 0
+		fails, loses = v.down || (v.full && r.Method == http.MethodPut), v.loses > 0 && rand.IntN(v.loses) == 0
 	})
 	if !v.carry(r.Context(), r.ContentLength) || fails {
 		return nil, errors.Join(errors.New("the link is down"), r.Context().Err())
@@ -167,7 +169,8 @@ func (v *vault) takeRequests() (requests map[string]int) {
 // points lists the backup.
 func (v *vault) points() (*place.Place, []backup.Point) {
 	v.t.Helper()
-	at, err := place.Open(v.ctx(), place.Options{Address: vaultAddress, Password: password, Transport: v.direct}, false)
+	at, err := place.Open(v.ctx(), place.Options{Address: vaultAddress, Password: password, Transport: v.direct,
+		Attacked: v.attacked}, false)
 	v.must(err)
 	points, err := backup.Points(v.ctx(), at)
 	v.must(err)
@@ -202,7 +205,7 @@ func (v *vault) restoreTo(c *cluster, at *place.Place, points []backup.Point, tr
 		v.t.Fatalf("%s cannot be read", points[len(points)-1].Name())
 	}
 	c.dirs["om1"] = c.newDir()
-	o := restore.Options{Dir: c.dirs["om1"], ID: "om1", Trial: trial, Progress: func(int) {}}
+	o := restore.Options{Dir: c.dirs["om1"], ID: "om1", Trial: trial, Attacked: v.attacked, Progress: func(int) {}}
 	for _, d := range c.disks {
 		usage, err := d.files.Usage("/")
 		v.must(err)

@@ -20,6 +20,8 @@ type Store struct {
 	OM       string `json:"om"`                 // its address, as host:port
 	AdminKey string `json:"adminKey,omitempty"` // path of its admin key; "" in open mode
 	Data     string `json:"data"`               // its data folder
+	// EncryptionKeys is the path of the keys of server-side encryption; "" if its settings have them.
+	EncryptionKeys string `json:"encryptionKeys,omitempty"`
 	// Spares are copies of the admin key on other disks. Find returns one of them if AdminKey is lost.
 	Spares []string `json:"spares,omitempty"`
 }

@@ -75,7 +75,7 @@ func (s *Set) founders() (disks []*Disk, absent []string, err error) {
 			err = d.unmounted
 		}
 		if err == nil {
-			err = d.checkNames()
+			err = cmp.Or(d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
 		}
 		switch {
 		case listed > 0 && (err != nil || d.blank()):

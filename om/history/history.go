@@ -136,6 +136,7 @@ type agenda struct {
 	dayAgo        uint64 // raft index a day ago; 0: unknown
 	old           uint64 // versions written up to this raft index may be older than a day; 0: unknown
 	paused        bool   // om's disk has no room for forks and scheduled snapshots
+	restored      bool   // the store is paused after a restore, so nothing expires by its age
 	momentsBefore int64  // the moments before this time expire; 0: none do
 }
 
@@ -149,7 +150,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	if err := s.node.View(func(tx *table.Txn) error { a = s.readAgenda(tx); return tx.Err() }); err != nil {
 		return false, err
 	}
-	a.paused = s.room().MetadataFull
+	a.paused = s.room().MetadataFull || a.restored
 	if bytes := uint64(s.metrics.count(a.buckets)); len(a.buckets) >= bucketsPerStep {
 		s.past.Store(&bytes)
 	} else {
@@ -168,7 +169,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	note(s.shrink(ctx, a))
 	note(s.watch(a.buckets))
 	for _, b := range a.buckets {
-		if b.next != 0 && b.next <= b.due {
+		if b.next != 0 && b.next <= b.due && !a.restored {
 			note(s.pages(ctx, b, s.expireDue))
 		}
 		if b.Copying {
@@ -181,7 +182,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 			note(false, s.schedule(ctx, b))
 		}
 	}
-	if a.momentsBefore != 0 {
+	if a.momentsBefore != 0 && !a.restored {
 		note(true, s.expireMoments(ctx, a.momentsBefore))
 	}
 	return more, errors.Join(errs...)
@@ -203,7 +204,7 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 	all, ends := table.ClusterHistory.Get(tx, nil), s.windowEnds(tx)
 	a, longest := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}, max(s.cfg.Window, state.Guarded)
 	oldNs := s.clock.Now().Latest.Add(-state.Guarded).UnixNano()
-	a.old = state.IndexAt(tx, oldNs)
+	a.old, a.restored = state.IndexAt(tx, oldNs), state.Paused(tx)
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
 		window := state.Window(all, h)
 		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), due: ends.index(window)}

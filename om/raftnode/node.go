@@ -184,6 +184,9 @@ func (n *Node) tryStores() (m storedState, err error) {
 		return m, err
 	}
 	n.lock.Watch(dirlock.End)
+	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
+		return m, err
+	}
 	if err := claim(n.cfg.Dir, n.cfg.ID); err != nil {
 		return m, err
 	}

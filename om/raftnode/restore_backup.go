@@ -15,6 +15,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
+// buildingDir is the subdirectory in which Restore works.
+const buildingDir = "restoring"
+
+// CheckNotRestoring returns an error if a restore into dir has not got to its end. An om would take the directory for
+// that of a new, empty store.
+func CheckNotRestoring(dir string) error {
+	_, begun := os.Lstat(filepath.Join(dir, buildingDir))
+	if _, ended := os.Lstat(filepath.Join(dir, "table")); begun == nil && ended != nil {
+		return fmt.Errorf("a restore into %s has not finished: repeat it", dir)
+	}
+	return nil
+}
+
 // Restore creates the directory of a node that is the only member of its group, from a
 // backup (see Unpack). dir must have no state; other files in it are kept. Each of the edits may change the tables, or
 // refuse them with an error.
@@ -30,7 +43,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 				fmt.Errorf("%s already has metadata (%s): restore into an empty directory", dir, part))
 		}
 	}
-	building := filepath.Join(dir, "restoring")
+	building := filepath.Join(dir, buildingDir)
 	if err := os.RemoveAll(building); err != nil { // from an interrupted attempt
 		return err
 	}

@@ -96,6 +96,7 @@ type Point struct {
 	// tables for a base, and otherwise with the entries of om's log since the point before.
 	Metadata    []*Pack `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty"`
 	MetadataEnd []byte  `protobuf:"bytes,6,opt,name=metadata_end,json=metadataEnd,proto3" json:"metadata_end,omitempty"`
+	Lost        uint64  `protobuf:"varint,11,opt,name=lost,proto3" json:"lost,omitempty"` // pieces that the point lacks, because the store could not read them
 	// Only in a base:
 	Secure         bool   `protobuf:"varint,7,opt,name=secure,proto3" json:"secure,omitempty"`
 	SecretKey      []byte `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`                // om's, in secure mode
@@ -175,6 +176,13 @@ func (x *Point) GetMetadataEnd() []byte {
 		return x.MetadataEnd
 	}
 	return nil
+}
+
+func (x *Point) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
 }
 
 func (x *Point) GetSecure() bool {
@@ -377,14 +385,15 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x03Key\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xcb\x02\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xdf\x02\n" +
 	"\x05Point\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12(\n" +
 	"\x05packs\x18\x04 \x03(\v2\x12.ozone.backup.PackR\x05packs\x12.\n" +
 	"\bmetadata\x18\x05 \x03(\v2\x12.ozone.backup.PackR\bmetadata\x12!\n" +
-	"\fmetadata_end\x18\x06 \x01(\fR\vmetadataEnd\x12\x16\n" +
+	"\fmetadata_end\x18\x06 \x01(\fR\vmetadataEnd\x12\x12\n" +
+	"\x04lost\x18\v \x01(\x04R\x04lost\x12\x16\n" +
 	"\x06secure\x18\a \x01(\bR\x06secure\x12\x1d\n" +
 	"\n" +
 	"secret_key\x18\b \x01(\fR\tsecretKey\x12'\n" +

@@ -30,7 +30,8 @@ type RestoreInfo struct {
 	TimeNs int64                  `protobuf:"varint,2,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"` // of the point
 	Bytes  uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // of all its blocks
 	// Until ResumeAfterRestore, the store sends no events, applies no lifecycle rules, and gives out no job leases.
-	Paused        bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	Paused        bool  `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	AttackedNs    int64 `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -91,6 +92,13 @@ func (x *RestoreInfo) GetPaused() bool {
 		return x.Paused
 	}
 	return false
+}
+
+func (x *RestoreInfo) GetAttackedNs() int64 {
+	if x != nil {
+		return x.AttackedNs
+	}
+	return 0
 }
 
 // GetBackupState returns what a backup or a restore has to know of the store.
@@ -304,12 +312,14 @@ var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/backup.proto\x12\bozone.om\"j\n" +
+	"\x11ompb/backup.proto\x12\bozone.om\"\x8b\x01\n" +
 	"\vRestoreInfo\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
-	"\x06paused\x18\x04 \x01(\bR\x06paused\"h\n" +
+	"\x06paused\x18\x04 \x01(\bR\x06paused\x12\x1f\n" +
+	"\vattacked_ns\x18\x05 \x01(\x03R\n" +
+	"attackedNs\"h\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +

@@ -1,0 +1,59 @@
+// A block that the store has lost must not keep all other changes out of the backup. Its object may be locked for years.
+// So after some time, points are made without it. They say so, and never count as complete.
+
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+)
+
+const (
+	// maxLost is how many pieces a point may lack. More mean that datanodes are down.
+	maxLost = 10_000
+	// lostTried is how many of them each round tries again.
+	lostTried = 4
+)
+
+// ErrIncomplete is wrapped by the error of a round whose point lacks blocks that the store cannot read.
+var ErrIncomplete = errors.New("the newest point has everything except")
+
+// allInUse reports whether om confirms that each of the pieces belongs to an object. Otherwise one has only been deleted,
+// and the next round does not need it.
+func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
+	return !slices.ContainsFunc(pieces, func(p wanted) bool {
+		used, err := w.store.Client.BlockInUse(ctx, p.container, p.local)
+		return err != nil || !used
+	})
+}
+
+// retryLost makes the next point a base if a lost piece has come back or is not needed any more. Only a base lists old
+// blocks.
+func (w *Writer) retryLost(ctx context.Context) {
+	for range min(len(w.lost), lostTried) {
+		p := w.lost[rand.IntN(len(w.lost))]
+		used, err := w.store.Client.BlockInUse(ctx, p.container, p.local)
+		if err != nil {
+			return
+		}
+		from, err := w.store.Client.ReadContainer(ctx, p.container)
+		if !used || (err == nil && readPiece(ctx, from, p, make([]byte, p.stored())) == nil) {
+			w.header = ombackup.Header{}
+			return
+		}
+	}
+}
+
+// incomplete returns an error if the newest point lacks blocks.
+func (w *Writer) incomplete() error {
+	if len(w.lost) == 0 {
+		return nil
+	}
+	return fmt.Errorf(`%w %d pieces of objects that the store cannot read; "ozone admin container report" lists them`,
+		ErrIncomplete, len(w.lost))
+}
