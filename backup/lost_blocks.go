@@ -1,5 +1,5 @@
-// A block that the store has lost must not keep all other changes out of the backup. Its object may be locked for years.
-// So after some time, points are made without it. They say so, and never count as complete.
+// A block that the store has lost must not keep all other changes out of the backup. Its object may be locked for
+// years. So after some time, points are made without it. They say so, and never count as complete.
 
 package backup
 
@@ -23,8 +23,8 @@ const (
 // ErrIncomplete is wrapped by the error of a round whose point lacks blocks that the store cannot read.
 var ErrIncomplete = errors.New("the newest point has everything except")
 
-// allInUse reports whether om confirms that each of the pieces belongs to an object. Otherwise one has only been deleted,
-// and the next round does not need it.
+// allInUse reports whether om confirms that each of the pieces belongs to an object. Otherwise one has only been
+// deleted, and the next round does not need it.
 func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
 	return !slices.ContainsFunc(pieces, func(p wanted) bool {
 		used, err := w.store.Client.BlockInUse(ctx, p.container, p.local)

@@ -79,7 +79,7 @@ type sending struct {
 	readError  error    // the first one
 }
 
-// sendBlocks adds packs to the catalog until it has all blocks of the pages, except lost ones if the round accepts that.
+// sendBlocks adds packs to the catalog until it has all blocks of the pages, but for lost ones if the round allows it.
 func (w *Writer) sendBlocks(ctx context.Context, r round, c chain, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
 	s, lacking := &sending{Writer: w, chain: c, savedAt: time.Now()}, w.catalog.lacking(pages, retired)

@@ -109,7 +109,9 @@ func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err erro
 	contents, err := p.keyFiles(ctx)
 	bad = []string{keyFile, keyCopy}
 	for v, content := range contents {
-		bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name && bytes.Equal(content, p.keyFile) })
+		if bytes.Equal(content, p.keyFile) {
+			bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
+		}
 	}
 	return bad, len(contents) == 0, p.explain("read", keyFile, err)
 }
