@@ -54,6 +54,7 @@ func measure(b *testing.B, mc string, from *site, outage bool) {
 	arrived := func(n int) {
 		await(b, "all objects have arrived", func() (all bool) { l.set(func() { all = len(arrivals) >= n }); return all })
 	}
+	from.load("warm", *putRate)
 	start := from.processorTime()
 	_, usual := from.load("alone", n)
 	alone := from.processorTime() - start
@@ -84,7 +85,9 @@ func measure(b *testing.B, mc string, from *site, outage bool) {
 	if b.ReportMetric(lags[n*99/100].Seconds(), "p99-lag-s"); !outage {
 		return
 	}
+	start = from.processorTime()
 	_, slower := from.load("gone", n)
+	b.ReportMetric((from.processorTime()-start-alone).Seconds()*1000/float64(n), "added-cpu-ms-target-gone")
 	b.ReportMetric(usual.Seconds()*1000, "PUT-ms-alone")
 	b.ReportMetric(slower.Seconds()*1000, "PUT-ms-target-gone")
 	l.set(func() { l.down = false })

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxRequests = 64   // keys that are sent to one target at the same time
+	maxRequests = 128  // keys that are sent to one target at the same time
 	maxHeld     = 5000 // changes in memory, after which no more are fetched
 	page        = 1000 // changes in one request to om
 

@@ -257,7 +257,7 @@ func (l *link) set(f func()) {
 func linkTo(s *site) *link {
 	l := &link{}
 	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(s.url))(s.t))
-	proxy.Transport = &http.Transport{MaxIdleConnsPerHost: 100}
+	proxy.Transport = &http.Transport{MaxIdleConnsPerHost: 200}
 	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l.mu.Lock()
