@@ -503,6 +503,28 @@ func TestAttackerWithThePassword(t *testing.T) {
 	})
 }
 
+// TestRestoreOfLostContainerEnds restores a point whose only pack is damaged.
+func TestRestoreOfLostContainerEnds(t *testing.T) {
+	testenv.WithoutRace(t)
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.store("a", 100)
+		c.awaitBackup(2 * time.Minute)
+		c.close()
+		for name, size := range v.files("packs/") {
+			v.overwrite(name, size)
+		}
+		at, points := v.points()
+		c = v.restoreTo(newSite(v.t, 1, 1<<30), at, points, false)
+		c.await("the restore ends", time.Minute, func() error {
+			if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil || state.Restoring {
+				return fmt.Errorf("%v, %v", state, err)
+			}
+			return nil
+		})
+		c.awaitProblem(2*time.Minute, "1 object cannot be read")
+	})
+}
+
 // TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
 func TestFullPlaceIsPruned(t *testing.T) {
 	testenv.Slow(t)

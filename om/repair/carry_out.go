@@ -116,7 +116,13 @@ func (m *Manager) arrivals(ctx context.Context) error {
 	for _, p := range inOrder(copied) {
 		t := copied[p]
 		report, known := m.view.Report(p.node, p.container, t.subject().id)
-		if report == nil && known && (t.converts || t.Kind == evaluation.Rebuild) {
+		fetched := t.Replaces == ompb.BackupNode
+		if report == nil && known && fetched { // the backup has nothing to give, so the restore must not wait for it
+			if err := m.join(ctx, t); err != nil {
+				return err
+			}
+		}
+		if report == nil && known && (t.converts || t.Kind == evaluation.Rebuild || fetched) {
 			m.running.cameToNothing(p, t) // no block was left, and datanodes remove empty logs
 			continue
 		}
