@@ -31,7 +31,9 @@ func (w *writer) place() (int, error) {
 	var wasted time.Duration // without progress; time of a slow disk does not count
 	for i := 0; i < w.c.cfg.Attempts && closed < maxClosed && wasted < 2*w.c.cfg.WriteTimeout; i++ {
 		attempt := time.Now()
-		if err := w.open(); err != nil {
+		if err := w.open(); errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull) && w.ctx.Err() == nil {
+			continue // om holds the request while it frees space, which may take several steps
+		} else if err != nil {
 			return 0, err
 		}
 		if !w.cur.ends.IsZero() && time.Now().After(w.cur.ends) {

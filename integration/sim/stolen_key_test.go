@@ -149,11 +149,7 @@ func (s *smallStore) user(action string) s3gtest.Signer {
 func (s *smallStore) fill(who s3gtest.Signer, bucket string) {
 	s.t.Helper()
 	for i := 0; ; i++ {
-		op := fmt.Sprintf("PUT /%s/junk-%d", bucket, i)
-		status, body := s.do(who, op, content(0))
-		if status == http.StatusServiceUnavailable { // it has waited for space that is being freed; SDKs try again
-			status, body = s.do(who, op, content(0))
-		}
+		status, body := s.do(who, fmt.Sprintf("PUT /%s/junk-%d", bucket, i), content(0))
 		if status == http.StatusInsufficientStorage && strings.Contains(body, "purge-history") {
 			return
 		}
