@@ -43,7 +43,7 @@ FUZZTIME ?= 10s
 BENCHTIME ?= 100ms
 RUNS ?= 60
 
-.PHONY: build image up up-secure up-ha down down-secure down-ha clean-data logs test unit race integration lin chaos connections soak sim-bugs vulncheck lint fuzz-short bench growth screenshots rivals generate check clean help
+.PHONY: build image up up-secure up-ha down down-secure down-ha clean-data logs test unit race integration lin chaos connections soak sim-bugs vulncheck lint fuzz-short bench growth ageing screenshots rivals generate check clean help
 
 build: ## static binaries in bin/
 	@mkdir -p bin
@@ -180,6 +180,9 @@ bench: build ## every benchmark, briefly; then the comparison with the minimal s
 
 growth: build ## speed from ten thousand to ten million keys (half an hour, 10 GB): table, and docs/growth.svg
 	go run ./integration/bench/growth -ozone bin/ozone -plot docs/growth.svg
+
+ageing: build ## an hour of churn, in which nothing may grow without a limit: table, and docs/ageing.svg
+	go run ./integration/bench/ageing -ozone bin/ozone -plot docs/ageing.svg
 
 screenshots: ## pictures of every web page, for wide screens and phones, in bin/screenshots
 	@mkdir -p bin/screenshots
