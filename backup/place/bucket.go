@@ -71,14 +71,9 @@ func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64
 		return nil, err
 	}
 	body, info, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.bucket, b.prefix+name, o)
-	switch minio.ToErrorResponse(err).StatusCode {
-	case http.StatusNotFound, http.StatusRequestedRangeNotSatisfiable,
-		http.StatusBadRequest: // somebody has added a version with an encryption key of his own
-		if code := minio.ToErrorResponse(err).Code; code != minio.NoSuchBucket && !strings.Contains(code, "Token") {
-			return nil, fs.ErrNotExist
-		}
-	}
-	if err != nil {
+	if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == "InvalidRange" {
+		return nil, fs.ErrNotExist
+	} else if err != nil {
 		return nil, err
 	}
 	defer body.Close()

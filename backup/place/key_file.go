@@ -2,6 +2,7 @@ package place
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/cipher"
 	"crypto/rand"
@@ -33,28 +34,27 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
 }
 
-// keyFiles returns the contents of all versions of both key files.
-func (p *Place) keyFiles(ctx context.Context) (contents map[version][]byte, err error) {
-	versions, err := p.files.list(ctx, keyFile)
+// keyFiles returns the contents of the versions of both key files, and an error if any could not be read.
+func (p *Place) keyFiles(ctx context.Context) (contents map[version][]byte, failure error) {
+	versions, failure := p.files.list(ctx, keyFile)
 	contents = map[version][]byte{}
 	for _, v := range versions {
-		if err == nil && (v.name == keyFile || v.name == keyCopy) {
-			if contents[v], err = p.files.get(ctx, v.name, v.id, 0, maxKeyFile); errors.Is(err, fs.ErrNotExist) {
-				err = nil // it is empty
+		if v.name == keyFile || v.name == keyCopy {
+			content, err := p.files.get(ctx, v.name, v.id, 0, maxKeyFile)
+			if contents[v] = content; err != nil && !errors.Is(err, fs.ErrNotExist) { // which an empty one is
+				failure = err
 			}
 		}
 	}
-	return contents, err
+	return contents, failure
 }
 
 // readKeys finds the keys that the password opens. There are several if somebody has added the key file of another
 // backup with the same password, or if two writers have begun the backup at the same time.
 func (p *Place) readKeys(ctx context.Context, password string) error {
 	contents, err := p.keyFiles(ctx)
-	if err != nil {
-		return err
-	} else if len(contents) == 0 {
-		return fs.ErrNotExist
+	if len(contents) == 0 {
+		return cmp.Or(err, fs.ErrNotExist)
 	}
 	var distinct [][]byte
 	for _, content := range contents {
@@ -71,7 +71,7 @@ func (p *Place) readKeys(ctx context.Context, password string) error {
 		}
 	}
 	if p.keys == nil {
-		return fmt.Errorf("the password is wrong, or the files %s and %s are both damaged", keyFile, keyCopy)
+		return cmp.Or(err, fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy))
 	}
 	return nil
 }
@@ -112,6 +112,9 @@ func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err erro
 		if bytes.Equal(content, p.keyFile) {
 			bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
 		}
+	}
+	if len(bad) == 0 {
+		err = nil
 	}
 	return bad, len(contents) == 0, p.explain("read", keyFile, err)
 }

@@ -156,21 +156,24 @@ func (p *Place) ReadAll(ctx context.Context, name string, size int64) ([]byte, e
 	})
 }
 
-// read tries the current version of a file, and then all versions, until one decrypts.
+// read tries the current version of a file, and then all versions, until one decrypts. Somebody else's version may fail
+// in any way. The file counts as damaged only if each version could be read.
 func (p *Place) read(ctx context.Context, name string, size int64,
 	try func(versionID string, size int64) ([]byte, error)) ([]byte, error) {
 	data, err := try("", size)
-	if !errors.Is(err, ErrDamaged) {
-		return data, p.explain("read", name, err)
+	if err == nil {
+		return data, nil
 	}
-	versions, err := p.versions(ctx, name)
-	if err != nil {
-		return nil, p.explain("read", name, err)
-	}
+	versions, failure := p.versions(ctx, name)
 	for _, v := range versions {
-		if data, err = try(v.id, plainSize(v.size)); !errors.Is(err, ErrDamaged) {
-			return data, p.explain("read", name, err)
+		if data, err = try(v.id, plainSize(v.size)); err == nil {
+			return data, nil
+		} else if !errors.Is(err, ErrDamaged) {
+			failure = err
 		}
+	}
+	if failure != nil {
+		return nil, p.explain("read", name, failure)
 	}
 	if err := p.checkThere(ctx); err != nil {
 		return nil, err
