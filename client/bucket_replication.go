@@ -42,6 +42,12 @@ func (t *Target) Selects(key string, tags map[string]string, anyTags bool) (clas
 	return rule.GetStorageClass(), rule != nil
 }
 
+// SendsDeletions reports whether the rule for a key sends deletions of keys, and deletions of versions.
+func (t *Target) SendsDeletions(key string) (ofKeys, ofVersions bool) {
+	rule := t.row.Rule(key, nil, true)
+	return rule.GetDeleteMarkers(), rule.GetDeletes()
+}
+
 // ReplicationRule selects what is sent to a target. See ompb.ReplicationRule.
 type ReplicationRule struct {
 	Target                                                     uint64

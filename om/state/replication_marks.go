@@ -2,6 +2,8 @@ package state
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -79,7 +81,8 @@ func (c *call) markRemoved(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 		case rule == nil:
 		case t.Address.Versions && rule.Deletes, b.Versioning == "" && rule.DeleteMarkers:
 			c.mark(t, v, &ompb.Unsent{Removed: true})
-		case !t.Address.Versions && b.Versioning != "" && c.isNewest(b, v): // an older version may become current
+		case !t.Address.Versions && b.Versioning != "" && c.isNewest(b, v) && (rule.Deletes || v.DeleteMarker):
+			// An older version may become current. It would replace the deleted one at the target.
 			c.mark(t, v, &ompb.Unsent{Written: true, Removed: rule.Deletes})
 		}
 	}
@@ -125,8 +128,9 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 		at.Key, at.Generation, at.Ordinal, at.DateNs = v.Key, v.Generation, v.Ordinal, cmp.Or(row.DateNs, v.ModifiedNs)
 		rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker)
 		existing := rule.GetScanning() && v.Generation <= rule.Since
-		if existing && (t.Address.Versions || newest) && (!v.DeleteMarker || rule.DeleteMarkers) {
-			row.Removed = v.DeleteMarker && !t.Address.Versions
+		// A scan deletes nothing. What a target without versions has in place of a marker may be its own.
+		if existing && (t.Address.Versions || newest) &&
+			(!v.DeleteMarker || (rule.DeleteMarkers && t.Address.Versions)) {
 			c.mark(t, v, row)
 		}
 	}
@@ -167,4 +171,14 @@ func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 		}
 	}
 	return false
+}
+
+// deletionIsUnsent reports whether a version that does not exist still has rows. Then the other site may not know that
+// it was deleted, and its copy must not bring it back.
+func (c *call) deletionIsUnsent(b *ompb.BucketInfo, key, id string) bool {
+	return slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
+		asSent, _ := c.unsentCount(t, key, id)
+		asOwn, _ := c.unsentCount(t, key, strings.ReplaceAll(id, "-", ""))
+		return id != nullVersion && asSent+asOwn > 0
+	})
 }

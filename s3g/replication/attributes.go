@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -57,26 +58,31 @@ func (v *version) sendAttributes(ctx context.Context, there http.Header) (err er
 			}{tag: tag{key, value}})
 			set = append(set, element...)
 		}
-		err = v.putDocument(ctx, "tagging", "<Tagging><TagSet>%s</TagSet></Tagging>", set)
+		err = v.putDocument(ctx, v.replicaHeader(), "tagging", "<Tagging><TagSet>%s</TagSet></Tagging>", set)
 	}
 	until, _ := time.Parse(time.RFC3339, there.Get(lockUntil)) // zero if there is none
 	if r := v.Retention; v.retained() && (r.Until.Sub(until) >= time.Second ||
 		(r.Mode == "COMPLIANCE" && there.Get(lockMode) != r.Mode)) {
-		err = cmp.Or(err, v.putDocument(ctx, "retention",
+		h := v.replicaHeader()
+		if r.Mode == "COMPLIANCE" && there.Get(lockMode) == "GOVERNANCE" { // a change of the mode needs this
+			h.Set("X-Amz-Bypass-Governance-Retention", "true")
+		}
+		until = slices.MaxFunc([]time.Time{until, r.Until}, time.Time.Compare)
+		err = cmp.Or(err, v.putDocument(ctx, h, "retention",
 			"<Retention><Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>",
-			r.Mode, r.Until.UTC().Format(time.RFC3339Nano)))
+			r.Mode, until.UTC().Format(time.RFC3339Nano)))
 	}
 	const hold = "<LegalHold><Status>%s</Status></LegalHold>"
 	if state := there.Get(request.LegalHoldHeader); v.LegalHold && state != "ON" {
-		err = cmp.Or(err, v.putDocument(ctx, "legal-hold", hold, "ON"))
+		err = cmp.Or(err, v.putDocument(ctx, v.replicaHeader(), "legal-hold", hold, "ON"))
 	} else if v.LegalHoldOff && state != "OFF" {
-		err = cmp.Or(err, v.putDocument(ctx, "legal-hold", hold, "OFF"))
+		err = cmp.Or(err, v.putDocument(ctx, v.replicaHeader(), "legal-hold", hold, "OFF"))
 	}
 	return err
 }
 
-func (v *version) putDocument(ctx context.Context, name, format string, values ...any) error {
-	doc, query, h := fmt.Appendf(nil, format, values...), v.query(), v.replicaHeader()
+func (v *version) putDocument(ctx context.Context, h http.Header, name, format string, values ...any) error {
+	doc, query := fmt.Appendf(nil, format, values...), v.query()
 	sum := md5.Sum(doc)
 	h.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
 	query.Set(name, "")

@@ -8,6 +8,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -39,13 +40,7 @@ func (v *version) copy(ctx context.Context) error {
 		return refusal("it is encrypted with a key of the client (SSE-C), which this store does not have")
 	}
 	h := v.datedHeader()
-	h.Set("Content-Type", request.DefaultContentType)
-	for name, value := range v.Meta.Headers {
-		h.Set(name, request.HeaderValue(value))
-	}
-	for name, value := range v.Meta.Metadata {
-		h.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
-	}
+	maps.Copy(h, v.metadataHeader())
 	if v.class != "" {
 		h.Set("X-Amz-Storage-Class", v.class)
 	}
@@ -56,6 +51,18 @@ func (v *version) copy(ctx context.Context) error {
 		return v.copyParts(ctx, h)
 	}
 	return v.copyWhole(ctx, h)
+}
+
+// metadataHeader returns the metadata of the version, which cannot change.
+func (v *version) metadataHeader() http.Header {
+	h := http.Header{"Content-Type": {request.DefaultContentType}}
+	for name, value := range v.Meta.Headers {
+		h.Set(name, request.HeaderValue(value))
+	}
+	for name, value := range v.Meta.Metadata {
+		h.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
+	}
+	return h
 }
 
 // parts returns the parts in which the version is sent, none for a single PUT. If possible they are its own, so that

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -230,16 +231,16 @@ func TestKeysThatMinIORefuses(t *testing.T) {
 	from := ozone(t).create(true)
 	from.replicateTo(to.url)
 	ids := map[string]string{}
-	for _, key := range []string{"p//q", "/works", "works"} {
+	for _, key := range []string{"p//q", "/works", "works", "x__XLDIR__"} {
 		ids[key] = from.put(key, key)
 	}
-	from.settle(2)
+	from.settle(3)
 	if from.status("p//q") != "FAILED" || from.status("works") != "COMPLETED" || len(to.versions("")) != 1 {
 		t.Errorf("%s; the target has %v", replication.Summary(from.target()), to.contents(true))
 	}
 	from.remove("p//q", ids["p//q"])
 	from.remove("/works", ids["/works"])
-	from.settle(2) // the deletions do not fail too
+	from.settle(3) // the deletions do not fail too
 }
 
 // frozenGateway is the store of a gateway that freezes when it reads an object. When it thaws its lease has ended,
@@ -312,5 +313,119 @@ func TestLateCopyRevivesNothing(t *testing.T) {
 	<-g.ended
 	if left := to.versions(""); len(left) > 0 || g.sent.Load() {
 		t.Errorf("the target has %v; the gateway has sent a request without its lease: %v", left, g.sent.Load())
+	}
+}
+
+// atBoth runs a test with a Mini Ozone as the target, and with the real MinIO.
+func atBoth(t *testing.T, test func(*testing.T, *site)) {
+	t.Parallel()
+	t.Run("Mini Ozone", func(t *testing.T) { test(t, ozone(t)) })
+	t.Run("MinIO", func(t *testing.T) { test(t, realMinIO(t)) })
+}
+
+func TestMarkerAtSuspendedTargetFails(t *testing.T) {
+	atBoth(t, func(t *testing.T, to *site) {
+		from := ozone(t).create(true)
+		check(t, to.create(false).s3.EnableVersioning(t.Context(), bucket))
+		from.replicateTo(to.url)
+		from.put("key", "content")
+		from.settle(0)
+		check(t, to.s3.SuspendVersioning(t.Context(), bucket))
+		from.remove("key", "")
+		from.settle(1)
+	})
+}
+
+func TestGovernanceBecomesCompliance(t *testing.T) {
+	atBoth(t, func(t *testing.T, to *site) {
+		from, until := ozone(t).create(true), time.Now().Add(time.Hour).Truncate(time.Second)
+		from.replicateTo(to.create(true).url)
+		id := from.put("key", "content", minio.PutObjectOptions{Mode: minio.Governance, RetainUntilDate: until, SendContentMd5: true})
+		from.settle(0)
+		check(t, from.s3.PutObjectRetention(t.Context(), bucket, "key", minio.PutObjectRetentionOptions{VersionID: id,
+			Mode: new(minio.Compliance), RetainUntilDate: &until, GovernanceBypass: true}))
+		from.settle(0)
+		if mode, _, err := to.s3.GetObjectRetention(t.Context(), bucket, "key", ""); err != nil || *mode != minio.Compliance {
+			t.Errorf("%v, %v", mode, err)
+		}
+	})
+}
+
+// TestTargetWithObjectsOfItsOwn: a scan deletes nothing and compares the metadata, and without deletions a deleted
+// version stays at the target.
+func TestTargetWithObjectsOfItsOwn(t *testing.T) {
+	atBoth(t, func(t *testing.T, to *site) {
+		from := ozone(t).create(true)
+		to.create(false).put("deleted here", "own")
+		from.put("deleted here", "other")
+		from.remove("deleted here", "")
+		to.put("type", "same", minio.PutObjectOptions{ContentType: "text/old"})
+		from.put("type", "same", minio.PutObjectOptions{ContentType: "text/new"})
+		to.put("more", "same", minio.PutObjectOptions{UserMetadata: map[string]string{"Only": "there"}})
+		from.put("more", "same")
+		to.put("equal", "the same in everything")
+		from.put("equal", "the same in everything")
+		target := from.replicateTo(to.url)
+		from.settle(0)
+		stat := func(key string) minio.ObjectInfo {
+			return must(to.s3.StatObject(t.Context(), bucket, key, minio.StatObjectOptions{}))(t)
+		}
+		if stat("deleted here").Size != 3 || stat("type").ContentType != "text/new" || len(stat("more").UserMetadata) > 0 ||
+			from.target().SentBytes != 8 {
+			t.Errorf("%d bytes were sent, and the target has %q", from.target().SentBytes, to.contents(false))
+		}
+		check(t, replication.AddRule(t.Context(), from.store.Client(), target, replication.RuleOptions{KeepsDeleted: true}))
+		from.put("kept", "1")
+		id := from.put("kept", "22")
+		from.settle(0)
+		from.remove("kept", id)
+		if from.settle(0); stat("kept").Size != 2 {
+			t.Error("the deleted version was replaced")
+		}
+	})
+}
+
+// TestCopyRevivesNothing lets a site scan its copies while the deletion of one of them has not arrived.
+func TestCopyRevivesNothing(t *testing.T) {
+	t.Parallel()
+	a, b := ozone(t).create(true), ozone(t).create(true)
+	l := linkTo(b)
+	a.replicateTo(l.url)
+	id := a.put("key", "content")
+	a.settle(0)
+	l.set(func() { l.down = true })
+	a.remove("key", id)
+	b.replicateTo(a.url)
+	b.settle(1)
+	l.set(func() { l.down = false })
+	if a.settle(0); len(a.versions(""))+len(b.versions("")) > 0 {
+		t.Errorf("the sites have %q and %q", a.contents(true), b.contents(true))
+	}
+}
+
+// TestTargetKeepsItsVersions: neither a deletion that the rule no longer sends nor a forged copy changes them.
+func TestTargetKeepsItsVersions(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(true), ozone(t).create(true)
+	l := linkTo(to)
+	target := from.replicateTo(l.url)
+	deleted := from.put("deleted", "content")
+	from.put("hidden", "content")
+	from.put("forged", "content")
+	from.settle(0)
+	before := to.contents(true)
+	l.set(func() { l.down = true })
+	from.remove("deleted", deleted)
+	from.remove("hidden", "")
+	check(t, replication.AddRule(t.Context(), from.store.Client(), target, replication.RuleOptions{KeepsDeleted: true}))
+	id := to.versions("forged")[0].VersionID
+	from.put("forged", "ransom", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceVersionID: id,
+		SourceMTime: time.Now(), ReplicationRequest: true}})
+	from.tag("forged", "", map[string]string{"a": "b"})
+	await(t, "the gateway knows the new rule", func() bool { return !from.target().Scanning })
+	l.set(func() { l.down = false })
+	await(t, "only the forged version is left", func() bool { t := from.target(); return t.Failed > 0 && t.Waiting == 0 })
+	if after := to.contents(true); !slices.Equal(before, after) {
+		t.Errorf("the target had %q, and has %q", before, after)
 	}
 }

@@ -58,7 +58,10 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	}
 	var selected bool
 	v.class, selected = t.Selects(v.key, o.Meta.Tags, o.DeleteMarker)
-	if (absent && !change.Removed) || (!absent && !selected) {
+	// The rule may have changed since the deletion, perhaps in order to save the copy.
+	ofKeys, ofVersions := t.SendsDeletions(v.key)
+	removes := change.Removed && (ofVersions || (ofKeys && !t.Versions))
+	if (absent && !removes) || (!absent && (!selected || (o.DeleteMarker && !ofKeys))) {
 		return 0, nil
 	}
 	switch err := v.checkKey(ctx); {
@@ -76,17 +79,19 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 
 const errOtherKey = refusal("the target takes this key for another one")
 
-// checkKey asks the target what it makes of a key that begins with a slash. MinIO drops the slash without an error, so
-// a request would replace or delete another object.
+// checkKey asks the target about a key that MinIO changes without an error, so that a request would replace or delete
+// another object. It drops a slash at the beginning, and takes its own mark for folders for a slash.
 func (v *version) checkKey(ctx context.Context) error {
-	if !strings.HasPrefix(v.key, "/") {
+	slash, mark := strings.HasPrefix(v.key, "/"), strings.HasSuffix(v.key, "__XLDIR__")
+	if !slash && !mark {
 		return nil
 	}
-	upload, _, err := v.beginUpload(ctx, url.Values{}, nil)
+	upload, h, err := v.beginUpload(ctx, url.Values{}, nil)
 	if err != nil {
 		return err
 	}
-	if v.abort(ctx, upload); !strings.HasPrefix(upload.Key, "/") {
+	if v.abort(ctx, upload); (slash && !strings.HasPrefix(upload.Key, "/")) ||
+		(mark && (upload.Key != v.key || strings.HasPrefix(h.Get("Server"), "MinIO"))) {
 		return errOtherKey
 	}
 	return nil
@@ -94,8 +99,12 @@ func (v *version) checkKey(ctx context.Context) error {
 
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	if !change.Written {
-		if there, ok := v.arrived(ctx); ok {
+		there, ok := v.arrived(ctx)
+		if ok {
 			return 0, v.sendAttributes(ctx, there)
+		} else if v.id != "" && v.id != "null" && there.Get("Etag") != "" {
+			// Somebody has replaced one of the two under its id, and the target's may be the only true one.
+			return 0, refusal("the target has other content with the id of this version")
 		}
 	}
 	if err = v.copy(ctx); err == nil {
@@ -151,7 +160,22 @@ func (v *version) arrived(ctx context.Context) (http.Header, bool) {
 	sameContent := h.Get("Etag") == request.Quote(v.ETag) ||
 		(v.id != "" && v.id != "null" && h.Get(request.SSEHeader) != "")
 	return h, err == nil && sameContent && h.Get("Content-Length") == strconv.FormatInt(v.Size, 10) &&
-		(v.Encryption == nil || h.Get(request.SSEHeader) != "")
+		(v.Encryption == nil || h.Get(request.SSEHeader) != "") && ((v.id != "" && v.id != "null") || v.sameMetadata(h))
+}
+
+// sameMetadata reports whether a copy with these headers has the metadata of the version, and no other.
+func (v *version) sameMetadata(there http.Header) bool {
+	own := v.metadataHeader()
+	for _, h := range []http.Header{own, there} {
+		for name := range h {
+			compared := strings.HasPrefix(name, "X-Amz-Meta-") || name == "Cache-Control" || own[name] != nil ||
+				(strings.HasPrefix(name, "Content-") && name != "Content-Length" && name != "Content-Security-Policy")
+			if compared && own.Get(name) != there.Get(name) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // remove deletes the version at the target, or the key if it gets no versions.
@@ -180,5 +204,15 @@ func (v *version) addMarker(ctx context.Context) error {
 	h := v.datedHeader()
 	h.Set(api.SourceMarkerHeader, "true")
 	_, err := v.request(ctx, s3client.Request{Method: http.MethodDelete, Key: v.key, Query: v.query(), Header: h})
-	return err
+	if err != nil {
+		return err
+	}
+	// While its versioning is suspended, MinIO answers with success and stores nothing.
+	switch _, err = v.head(ctx); s3client.Status(err) {
+	case http.StatusMethodNotAllowed:
+		return nil
+	case http.StatusNotFound:
+		return refusal("the target has not kept the delete marker: is its versioning suspended?")
+	}
+	return cmp.Or[error](err, refusal("at the target, an object has the id of this delete marker"))
 }
