@@ -37,6 +37,7 @@ func originOf(ctx context.Context) Origin {
 type asReplicaKey struct{}
 
 // AsReplica returns a context for changes that are copied from another store. They are not replicated.
-func AsReplica(ctx context.Context) context.Context {
-	return context.WithValue(ctx, asReplicaKey{}, true)
+// replicated tells replication from an import.
+func AsReplica(ctx context.Context, replicated bool) context.Context {
+	return context.WithValue(ctx, asReplicaKey{}, replicated)
 }

@@ -28,7 +28,7 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 // brief removes what can be large from k, because responses are stored as rows, and what only om needs.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	k.Blocks, k.Parts, k.Acl, k.Appends = nil, nil, nil, nil
-	k.Latest, k.Imported, k.CurrentSince, k.WrittenIndex, k.Writer = false, false, 0, 0, ""
+	k.Latest, k.Imported, k.Replicated, k.CurrentSince, k.WrittenIndex, k.Writer = false, false, false, 0, 0, ""
 	return k
 }
 
@@ -37,7 +37,7 @@ func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 // retention of the bucket also counts from that date.
 func (c *call) putKey(b *ompb.BucketInfo, k *ompb.KeyInfo, old previous, modified int64) {
 	k.CreatedNs = cmp.Or(modified, c.now())
-	k.ModifiedNs, k.Imported = k.CreatedNs, modified != 0
+	k.ModifiedNs, k.Imported, k.Replicated = k.CreatedNs, modified != 0, c.req.Replicated
 	k.Retention = retentionFor(b, k.Retention, cmp.Or(modified, c.latest()))
 	c.putNewest(b, k, old)
 }

@@ -57,7 +57,7 @@ func (c *call) placeImported(b *ompb.BucketInfo, key, id string, modified int64,
 		if r.old != nil && cond.GetKeepVersions() {
 			return nil, ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
 		}
-		if r.old == nil && c.req.Replica && c.deletionIsUnsent(b, key, id) {
+		if r.old == nil && c.req.Replicated && c.deletionIsUnsent(b, key, id) {
 			return nil, ozerr.New(ozerr.PreconditionFailed, "the version %s has just been deleted here", id)
 		}
 		if err := c.removable(r.old, false); err != nil {

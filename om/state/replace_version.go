@@ -86,6 +86,7 @@ func (c *call) putMarker(b *ompb.BucketInfo, key string, old previous, modified 
 		CreatedNs:    date,
 		ModifiedNs:   date,
 		Imported:     modified != 0,
+		Replicated:   c.req.Replicated,
 	}
 	c.putNewest(b, m, old)
 	return m

@@ -112,7 +112,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 	w.seekOlder(at.Key, position{at.Generation, at.Ordinal})
 	for range scanPage {
 		if w.key() == "" {
-			t.Scan, t.ScanEndedNs = nil, c.now()
+			t.Scan, t.ScanEndedNs, t.Resyncing = nil, c.now(), false
 			for _, r := range t.Rules {
 				if r.Scanning {
 					r.Since, r.Scanning = 0, false
@@ -127,7 +127,8 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 		}
 		at.Key, at.Generation, at.Ordinal, at.DateNs = v.Key, v.Generation, v.Ordinal, cmp.Or(row.DateNs, v.ModifiedNs)
 		rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker)
-		existing := rule.GetScanning() && v.Generation <= rule.Since
+		// A replica may be older than what the target has by now, because the target may be where it came from.
+		existing := rule.GetScanning() && v.Generation <= rule.Since && (t.Resyncing || !v.Imported || !v.Replicated)
 		// A scan deletes nothing. What a target without versions has in place of a marker may be its own.
 		if existing && (t.Address.Versions || newest) &&
 			(!v.DeleteMarker || (rule.DeleteMarkers && t.Address.Versions)) {

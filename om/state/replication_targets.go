@@ -80,6 +80,7 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 	case r.GetRemove():
 		err = ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first", b.Name)
 	case r.GetResync() && t.Enabled():
+		t.Resyncing = true
 		c.scanFor(t, t.Rules...)
 	default:
 		err = ozerr.New(ozerr.InvalidRequest, "no enabled rule of bucket %s uses the target", b.Name)
@@ -166,6 +167,7 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 	for _, r := range rules {
 		c.beginRule(t, r)
 	}
+	t.Resyncing = t.Resyncing && t.Scan != nil
 }
 
 // beginRule makes a rule count from now on, and for existing versions if it says so.

@@ -371,7 +371,8 @@ type Request struct {
 	// The user or role of IAM that acts for `user`, for the history of buckets; "": user. om removes it too.
 	Actor string `protobuf:"bytes,240,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The change was copied from another store, so it is not replicated. om removes it too.
-	Replica bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
+	Replica    bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
+	Replicated bool `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"` // that was by replication, and not by an import
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Request_CreateVolume
@@ -597,6 +598,13 @@ func (x *Request) GetActor() string {
 func (x *Request) GetReplica() bool {
 	if x != nil {
 		return x.Replica
+	}
+	return false
+}
+
+func (x *Request) GetReplicated() bool {
+	if x != nil {
+		return x.Replicated
 	}
 	return false
 }
@@ -5872,6 +5880,7 @@ type KeyInfo struct {
 	Encryption   *Encryption            `protobuf:"bytes,20,opt,name=encryption,proto3" json:"encryption,omitempty"`                            // unset: stored as it is
 	LegalHoldOff bool                   `protobuf:"varint,21,opt,name=legal_hold_off,json=legalHoldOff,proto3" json:"legal_hold_off,omitempty"` // the legal hold was removed; both false: there never was one
 	Imported     bool                   `protobuf:"varint,22,opt,name=imported,proto3" json:"imported,omitempty"`                               // copied from another store, with the date of the original
+	Replicated   bool                   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                          // with imported: by replication, and not by an import
 	Appends      *Appends               `protobuf:"bytes,23,opt,name=appends,proto3" json:"appends,omitempty"`                                  // unset: nothing was added to this version
 	CurrentSince uint64                 `protobuf:"varint,220,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`  // raft index at which it became the current version; 0: generation
 	// Raft index at which its bytes were written, if it is older: it comes from a copy onto itself, a rename or an undo.
@@ -6061,6 +6070,13 @@ func (x *KeyInfo) GetLegalHoldOff() bool {
 func (x *KeyInfo) GetImported() bool {
 	if x != nil {
 		return x.Imported
+	}
+	return false
+}
+
+func (x *KeyInfo) GetReplicated() bool {
+	if x != nil {
+		return x.Replicated
 	}
 	return false
 }
@@ -18687,7 +18703,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xa5<\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xcc<\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18705,7 +18721,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"user_agent\x18g \x01(\tB\x04\x88\xb5\x18\x01R\tuserAgent\x12\x1b\n" +
 	"\x05actor\x18\xf0\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x05actor\x12\x1f\n" +
-	"\areplica\x18\xcd\x01 \x01(\bB\x04\x88\xb5\x18\x05R\areplica\x12G\n" +
+	"\areplica\x18\xcd\x01 \x01(\bB\x04\x88\xb5\x18\x05R\areplica\x12%\n" +
+	"\n" +
+	"replicated\x18\xda\x04 \x01(\bB\x04\x88\xb5\x18\x05R\n" +
+	"replicated\x12G\n" +
 	"\rcreate_volume\x18\n" +
 	" \x01(\v2\x16.ozone.om.CreateVolumeB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\fcreateVolume\x12E\n" +
 	"\rdelete_volume\x18\v \x01(\v2\x16.ozone.om.DeleteVolumeB\x06\x82\xb5\x18\x02\b\x02H\x00R\fdeleteVolume\x12<\n" +
@@ -19189,7 +19208,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x125\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendB\x04\x88\xb5\x18\x02R\x06before\"\xfa\x06\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendB\x04\x88\xb5\x18\x02R\x06before\"\x9b\a\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19221,7 +19240,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"encryption\x18\x14 \x01(\v2\x14.ozone.om.EncryptionR\n" +
 	"encryption\x12$\n" +
 	"\x0elegal_hold_off\x18\x15 \x01(\bR\flegalHoldOff\x12\x1a\n" +
-	"\bimported\x18\x16 \x01(\bR\bimported\x12+\n" +
+	"\bimported\x18\x16 \x01(\bR\bimported\x12\x1f\n" +
+	"\n" +
+	"replicated\x18\xda\x04 \x01(\bR\n" +
+	"replicated\x12+\n" +
 	"\aappends\x18\x17 \x01(\v2\x11.ozone.om.AppendsR\aappends\x12$\n" +
 	"\rcurrent_since\x18\xdc\x01 \x01(\x04R\fcurrentSince\x12$\n" +
 	"\rwritten_index\x18\xd6\x03 \x01(\x04R\fwrittenIndex\x12\x17\n" +

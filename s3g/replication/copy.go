@@ -20,6 +20,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
@@ -141,7 +142,7 @@ func (v *version) copyParts(ctx context.Context, h http.Header) error {
 	if err = cmp.Or(err, v.lease.Err()); err == nil {
 		original := minio.AdvancedPutOptions{SourceETag: v.ETag, SourceMTime: v.date.UTC(), ReplicationRequest: true}
 		_, err = v.remote.Core.CompleteMultipartUpload(ctx, v.target.Load().Bucket, v.key, u.ID, done,
-			minio.PutObjectOptions{Internal: original})
+			minio.PutObjectOptions{Internal: original, UserMetadata: map[string]string{api.ReplicaHeader: "true"}})
 	}
 	if err != nil {
 		v.abort(ctx, u)

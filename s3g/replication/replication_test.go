@@ -395,7 +395,7 @@ func TestCopyRevivesNothing(t *testing.T) {
 	a.settle(0)
 	l.set(func() { l.down = true })
 	a.remove("key", id)
-	b.replicateTo(a.url)
+	check(t, b.store.Client().ResyncTarget(t.Context(), client.S3Bucket(bucket), b.replicateTo(a.url).ID))
 	b.settle(1)
 	l.set(func() { l.down = false })
 	if a.settle(0); len(a.versions(""))+len(b.versions("")) > 0 {
@@ -427,5 +427,31 @@ func TestTargetKeepsItsVersions(t *testing.T) {
 	await(t, "only the forged version is left", func() bool { t := from.target(); return t.Failed > 0 && t.Waiting == 0 })
 	if after := to.contents(true); !slices.Equal(before, after) {
 		t.Errorf("the target had %q, and has %q", before, after)
+	}
+}
+
+// TestSecondDirectionSendsNoReplicas adds it while a newer object has not arrived. What was imported is sent, though.
+func TestSecondDirectionSendsNoReplicas(t *testing.T) {
+	t.Parallel()
+	a, b := ozone(t).create(false), ozone(t).create(false)
+	l := linkTo(b)
+	a.replicateTo(l.url)
+	parts := minio.PutObjectOptions{PartSize: 5 << 20}
+	a.put("key", "old")
+	a.put("parts", strings.Repeat("old", 2<<20), parts)
+	a.settle(0)
+	b.put("imported", "content", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceMTime: time.Now(), ReplicationRequest: true}})
+	l.set(func() { l.down = true })
+	a.put("key", "newer")
+	a.put("parts", "newer")
+	b.replicateTo(a.url)
+	b.settle(0)
+	l.set(func() { l.down = false })
+	a.settle(0)
+	wantEqual(a, b, false)
+	for key, size := range map[string]int64{"key": 5, "parts": 5, "imported": 7} {
+		if got := a.versions(key); len(got) != 1 || got[0].Size != size {
+			t.Errorf("%s: %v", key, got)
+		}
 	}
 }

@@ -129,7 +129,7 @@ func (v *version) query() url.Values {
 
 // replicaHeader returns the headers that tell Mini Ozone and MinIO not to replicate a change. Other stores ignore them.
 func (v *version) replicaHeader() http.Header {
-	h := http.Header{api.ReplicationHeader: {"true"}}
+	h := http.Header{api.ReplicationHeader: {"true"}, api.ReplicaHeader: {"true"}}
 	if v.id != "" {
 		h.Set("X-Amz-Replication-Status", "REPLICA")
 	}

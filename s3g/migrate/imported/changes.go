@@ -36,7 +36,7 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 	if err := s.Access.AllowNew(r, on, access.Need{Action: "s3:ReplicateTags"}); err != nil {
 		return err
 	}
-	r.Request = r.WithContext(client.AsReplica(r.Context()))
+	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 	now, err := s.Store.GetObject(r.Context(), src, r.ExpectedOwner(on))
 	if err != nil {
 		return s.CopyError(src, r, err)

@@ -23,6 +23,11 @@ type Handlers struct{ *objects.Service }
 // IsImport reports whether a request copies a version, or a change of it, from another store.
 func IsImport(h http.Header) bool { return h.Get(api.ReplicationHeader) == "true" }
 
+// isReplication reports whether such a request comes from the replication of a MinIO or a Mini Ozone.
+func isReplication(h http.Header) bool {
+	return h.Get("X-Amz-Replication-Status") == "REPLICA" || h.Get(api.ReplicaHeader) != ""
+}
+
 // original holds the properties of the original version that an imported version keeps.
 type original struct {
 	modified time.Time
@@ -47,7 +52,7 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 			if from, err = readOriginal(r); err != nil {
 				return err
 			}
-			r.Request = r.WithContext(client.AsReplica(r.Context()))
+			r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 		}
 		if from.keeps, err = s.mustKeep(r, on, from.version); err != nil {
 			return err

@@ -8,3 +8,7 @@ const (
 	SourceETagHeader   = "X-Minio-Source-Etag"
 	SourceMarkerHeader = "X-Minio-Source-Deletemarker"
 )
+
+// ReplicaHeader is ours. It takes the place of "X-Amz-Replication-Status: REPLICA" towards stores that may refuse that.
+// minio-go passes a header with this prefix on.
+const ReplicaHeader = "X-Minio-Ozone-Replica"
