@@ -23,7 +23,7 @@ import (
 const (
 	pointsFolder   = "points/"
 	packsFolder    = "packs/"
-	progressFolder = "progress/"
+	progressFolder = place.Temporary
 )
 
 // parallel is how many small requests run at a time.
@@ -198,7 +198,9 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loade
 
 func readPoint(ctx context.Context, at *place.Place, name string, size int64) (*backuppb.Point, error) {
 	data, err := at.ReadAll(ctx, name, size)
-	if err != nil {
+	if errors.Is(err, place.ErrRefused) { // junk must not keep the other points from being read
+		return nil, fmt.Errorf("%w, so it counts as %w", err, place.ErrDamaged)
+	} else if err != nil {
 		return nil, err
 	}
 	p := &backuppb.Point{}

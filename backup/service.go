@@ -103,10 +103,10 @@ func (s *Service) step(ctx context.Context) error {
 		s.checked = s.check(ctx, w)
 	}
 	began, err := time.Now(), s.checked
-	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrOtherKey) {
+	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {
 		err = w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter)
 	}
-	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrOtherKey) {
+	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.checked = nil
 	}
@@ -131,7 +131,7 @@ func (s *Service) check(ctx context.Context, w *Writer) error {
 		s.log.Error().Strs("files", c.MendedKeys).Msg("key files of the backup were damaged, and are written again")
 	}
 	if len(c.Damage) == 0 {
-		s.note(func() { s.verified, s.oldest = time.Now(), c.Oldest })
+		s.note(func() { s.verified, s.oldest = w.verified, cmp.Or(c.Oldest, s.oldest) })
 		return nil
 	}
 	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })

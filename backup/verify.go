@@ -90,7 +90,9 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	}
 	if c.Damage = append(c.Damage, sortedErrors(damaged)...); len(c.Damage) > 0 {
 		w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
-		w.header, w.unsaved = ombackup.Header{}, 0
+		w.header, w.unsaved, w.damaged = ombackup.Header{}, 0, true
+	}
+	if w.damaged { // older points may be the last intact ones
 		return c, nil
 	}
 	if points, err = w.prune(ctx, points, files); err == nil {

@@ -56,6 +56,7 @@ type Writer struct {
 	catalog  *Catalog // all packs that the next point may use
 	unsaved  int      // how many packs at the end of the catalog are in no point yet
 	progress []string // files that list those
+	damaged  bool     // the newest point needs a file that is damaged or missing
 	failed   bool     // the last round
 	lost     []wanted // what the newest point lacks
 
@@ -110,7 +111,10 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		return nil, err
 	}
 	files, err := at.List(ctx, packsFolder)
-	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) })
+	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
+	if w.catalog = w.catalog.without(missing); newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
+		w.complete, w.damaged = time.Time{}, true
+	}
 	return w, err
 }
 
@@ -246,6 +250,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		return err
 	}
 	w.last, w.header, w.catalog, w.excess, w.unsaved, w.lost = point, h, catalog, excess, 0, lost
+	w.damaged = false
 	w.removeProgress(ctx)
 	return nil
 }

@@ -26,6 +26,7 @@ type Target struct {
 
 	Waiting, Failed      uint64 // changes; Waiting does not include the failed ones
 	Sent, SentBytes      uint64 // since ScanBegan
+	LeftOut              uint64 // replicas that the last scan has not marked
 	Scanning             bool   // existing versions are being marked
 	ScanBegan, ScanEnded time.Time
 	Oldest               time.Time // of the oldest unsent change; zero: there is none
@@ -149,6 +150,7 @@ func targetFrom(t *ompb.ReplicationTarget) Target {
 		ID: t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
 		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
 		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
+		LeftOut:  t.GetLeftOut(),
 		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
 		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
 	}

@@ -140,15 +140,27 @@ func (b *s3Bucket) remove(ctx context.Context, name string) error {
 func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	name, id := v.name, v.id
-	err := b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+name,
-		minio.PutObjectRetentionOptions{Mode: new(minio.Compliance), RetainUntilDate: &until, VersionID: id})
-	if err != nil {
-		if _, has, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, id); has != nil && has.After(until) {
-			return nil // a longer lock cannot be shortened
-		}
+	extend := func(mode minio.RetentionMode) error {
+		return b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+v.name,
+			minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until, VersionID: v.id})
+	}
+	err := extend(minio.Compliance)
+	if err == nil {
+		return nil
+	}
+	switch mode, has, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id); {
+	case has != nil && has.After(until): // a longer lock cannot be shortened
+		return nil
+	case mode != nil && *mode == minio.Governance: // the version is somebody else's, and its mode cannot be changed
+		return extend(minio.Governance)
 	}
 	return err
+}
+
+// isRefusal reports whether a bucket has answered a request with a lasting error.
+func isRefusal(err error) bool {
+	e := minio.ToErrorResponse(err)
+	return (e.StatusCode == http.StatusBadRequest || e.StatusCode == http.StatusForbidden) && e.Code != "RequestTimeout"
 }
 
 func (b *s3Bucket) hasLocks(ctx context.Context) (bool, error) {

@@ -27,8 +27,9 @@ const (
 	minPassword = 8
 )
 
-// ErrOtherKey is wrapped by the error for a place that no longer has the key with which it was opened.
-var ErrOtherKey = errors.New("has another key now: was its disk swapped?")
+// ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or the file that
+// was written last.
+var ErrSwapped = errors.New("does not have the same files as before: was its disk swapped?")
 
 func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
@@ -97,7 +98,15 @@ func (p *Place) createKey(ctx context.Context, password string) (err error) {
 
 func (p *Place) writeKey(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		if err := p.files.put(ctx, name, p.keyFile, time.Time{}); err != nil {
+		locks, err := p.files.hasLocks(ctx)
+		var until time.Time
+		if locks { // until the next base; the default of the bucket may be a mode that can be lifted
+			until = time.Now().Add(7 * 24 * time.Hour)
+		}
+		if err == nil {
+			err = p.files.put(ctx, name, p.keyFile, until)
+		}
+		if err != nil {
 			return p.explain("write", name, err)
 		}
 	}
@@ -122,12 +131,27 @@ func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err erro
 // checkThere tells a backup that lacks files from one whose disk is not mounted, or has been swapped.
 func (p *Place) checkThere(ctx context.Context) error {
 	switch bad, empty, err := p.badKeys(ctx); {
-	case err != nil || len(bad) < 2:
+	case err != nil:
 		return err
+	case len(bad) < 2:
+		return p.checkSameDisk(ctx)
 	case empty:
 		return p.notThere()
 	}
-	return fmt.Errorf("%s %w", p, ErrOtherKey)
+	return fmt.Errorf("%s %w", p, ErrSwapped)
+}
+
+// checkSameDisk notices that a copy of the disk has taken its place.
+func (p *Place) checkSameDisk(ctx context.Context) error {
+	name := p.written.Load()
+	if name == nil || !p.OnDisk() {
+		return nil
+	}
+	_, err := p.files.get(ctx, *name, "", 0, 1)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s %w", p, ErrSwapped)
+	}
+	return p.explain("read", *name, err)
 }
 
 // MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
@@ -136,6 +160,8 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 	bad, _, err := p.badKeys(ctx)
 	if err == nil && len(bad) == 2 {
 		_, err = p.ReadAll(ctx, witness, 0)
+	} else if err == nil {
+		err = p.checkSameDisk(ctx)
 	}
 	if err != nil {
 		return nil, err

@@ -11,11 +11,16 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
 // ErrDamaged is wrapped by the error for a file that is missing or does not decrypt. Trying again will not help.
 var ErrDamaged = errors.New("missing or damaged")
+
+// ErrRefused is wrapped by the error for a file of which the bucket hands out no version, although it does hand out
+// the key file. Somebody else may have added it with an encryption of his own.
+var ErrRefused = errors.New("the bucket refuses to read it")
 
 // ErrNotThere is wrapped by the error for a place without key files.
 var ErrNotThere = errors.New("there is no backup")
@@ -45,6 +50,9 @@ type version struct {
 
 var errLocked = errors.New("the file is locked")
 
+// Temporary is the folder for files that another writer may delete at any time.
+const Temporary = "progress/"
+
 // Options say where a backup is.
 type Options struct {
 	// Address is a folder, or a URL such as https://KEY:SECRET@s3.example.com/bucket/prefix.
@@ -59,8 +67,9 @@ type Options struct {
 // Place is a backup whose key is known. It is safe for concurrent use.
 type Place struct {
 	files   storage
-	keys    [][]byte // the first is used for writing; see readKeys
-	keyFile []byte   // the content of the file with the first
+	keys    [][]byte               // the first is used for writing; see readKeys
+	keyFile []byte                 // the content of the file with the first
+	written atomic.Pointer[string] // the name of the last file; it tells a disk from a copy of it
 }
 
 // String returns the address without credentials.
@@ -134,7 +143,11 @@ func (p *Place) Write(ctx context.Context, name string, data []byte, lockUntil t
 			return err
 		}
 	}
-	return p.explain("write", name, p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil))
+	err := p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil)
+	if err == nil && !strings.HasPrefix(name, Temporary) {
+		p.written.Store(&name)
+	}
+	return p.explain("write", name, err)
 }
 
 // Read returns segment i of a file that was written with size bytes.
@@ -168,15 +181,17 @@ func (p *Place) read(ctx context.Context, name string, size int64,
 	for _, v := range versions {
 		if data, err = try(v.id, plainSize(v.size)); err == nil {
 			return data, nil
-		} else if !errors.Is(err, ErrDamaged) {
+		} else if !errors.Is(err, ErrDamaged) && (failure == nil || isRefusal(failure)) {
 			failure = err
 		}
 	}
-	if failure != nil {
+	if failure != nil && !isRefusal(failure) {
 		return nil, p.explain("read", name, failure)
 	}
 	if err := p.checkThere(ctx); err != nil {
 		return nil, err
+	} else if failure != nil {
+		return nil, p.explain("read", name, fmt.Errorf("%w: %w", ErrRefused, failure))
 	}
 	return nil, fmt.Errorf("%s/%s is %w", p, name, ErrDamaged)
 }

@@ -104,13 +104,17 @@ func TestKeyFiles(t *testing.T) {
 			t.Errorf("without %v: mended %v, %v", damaged, mended, err)
 		}
 	}
+	must(t, os.Rename(dir+"/usb/a", dir+"/a")) // as on an older copy of the disk
+	if _, err := p.MendKey(t.Context(), "a/file"); !errors.Is(err, ErrSwapped) {
+		t.Errorf("on a copy of the disk: %v", err)
+	}
 	must(t, os.Rename(dir+"/usb", dir+"/first"))
 	_, err = Open(t.Context(), o, true) // another disk takes its place
 	must(t, err)
 	_, mend := p.MendKey(t.Context(), "a/file")
 	_, list := p.List(t.Context(), "a/")
 	for _, err := range []error{mend, list, p.Write(t.Context(), "a/new", []byte("x"), time.Time{})} {
-		if !errors.Is(err, ErrOtherKey) {
+		if !errors.Is(err, ErrSwapped) {
 			t.Errorf("on another disk: %v", err)
 		}
 	}

@@ -77,6 +77,9 @@ func newResumeCommand(s *cli.Session) *cobra.Command {
 		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again. A
 trial restore also begins to fill its disks. The original must not run any more.
 
+A replica of a bucket may have objects that are newer than the backup. Copy those back first, or
+remove the rule: the changes that were waiting at the time of the backup are sent again.
+
   ozone backup resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {

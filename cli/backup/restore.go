@@ -136,7 +136,7 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 	}
 	ignored := []string{"lost+found"}
 	if raftnode.CheckNotRestoring(r.Dir) != nil { // this is a second attempt
-		ignored = append(ignored, "om", "restoring", "in_use.lock", "secret.key", disks.SSEKey)
+		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey)
 	}
 	if r.Free, err = prepare(r.folders, ignored); err == nil {
 		_, err = prepare([]string{r.Dir}, ignored)
@@ -151,12 +151,17 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 			for path := range keys {
 				_ = os.Remove(path) // the next attempt names what is left
 			}
+			_ = os.Remove(filepath.Join(r.Dir, raftnode.BuildingDir))
 			_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
 			if r.folders != nil {
 				_ = os.Remove(r.Dir)
 			}
 		}
 	}()
+	// From here on, no store starts in these folders until the metadata are complete.
+	if err := os.MkdirAll(filepath.Join(r.Dir, raftnode.BuildingDir), 0o750); err != nil {
+		return restore.Result{}, err
+	}
 	for path, content := range keys {
 		if len(content) == 0 {
 			continue

@@ -259,8 +259,10 @@ func TestPruning(t *testing.T) {
 				oldest := 0
 				if locks {
 					v.attack()
+					v.direct = refusingJunk{v.direct}
 					at, all := v.points()
 					newest, _, err := backup.Newest(v.ctx(), at, all)
+					v.must(at.LockKey(v.ctx(), time.Now().Add(time.Hour)))
 					if v.must(err); newest.Name() != points[len(points)-1].Name() {
 						t.Errorf("after the attack, the newest point is %s", newest.Name())
 					}
@@ -279,6 +281,16 @@ func TestPruning(t *testing.T) {
 	}
 }
 
+// refusingJunk answers for the attacker's bases as a bucket does if he has encrypted them with a key of his own.
+type refusingJunk struct{ http.RoundTripper }
+
+func (j refusingJunk) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "999999Z") {
+		return &http.Response{StatusCode: http.StatusBadRequest, Request: r, Body: http.NoBody}, nil
+	}
+	return j.RoundTripper.RoundTrip(r)
+}
+
 // attack deletes every version that can be deleted, adds older and newer versions of all files, hides half of them, and
 // adds files that look like later bases.
 func (v *vault) attack() {
@@ -288,6 +300,9 @@ func (v *vault) attack() {
 		older := minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true,
 			Internal: minio.AdvancedPutOptions{SourceMTime: o.LastModified.Add(-time.Hour)}}
 		_, err := v.thief.PutObject(v.ctx(), "vault", o.Key, strings.NewReader("junk"), 4, older)
+		v.must(err)
+		_, err = v.thief.PutObject(v.ctx(), "vault", o.Key, strings.NewReader("junk"), 4, minio.PutObjectOptions{
+			SendContentMd5: true, Mode: minio.Governance, RetainUntilDate: time.Now().Add(time.Minute)})
 		v.must(err)
 		if dir, name := path.Split(o.Key); strings.Contains(dir, "/points/") {
 			v.overwrite(dir+"000000"+name[6:len(name)-7]+"999999Z", 20)
@@ -541,6 +556,20 @@ func TestFullPlaceIsPruned(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		v.set(func() { v.full = true })
 		c.backup.Keep = time.Minute
+		// While the newest point lacks a pack, the older ones stay.
+		at, points := v.points()
+		newest, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		pack := newest.Packs()[0]
+		content, err := at.ReadAll(v.ctx(), pack.Name, int64(pack.Size))
+		v.must(errors.Join(err, v.thief.RemoveObject(v.ctx(), "vault", "store/"+pack.Name, minio.RemoveObjectOptions{})))
+		c.start("s3g1")
+		time.Sleep(3 * time.Minute)
+		if _, left := v.points(); len(left) != len(points) {
+			t.Errorf("%d of %d points are left", len(left), len(points))
+		}
+		c.stop("s3g1")
+		v.must(at.Write(v.ctx(), pack.Name, content, time.Time{}))
 		c.start("s3g1")
 		c.await("only the last version is left", 3*time.Minute, func() error {
 			if packs := v.files("packs/"); len(packs) != 1 {

@@ -15,13 +15,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// buildingDir is the subdirectory in which Restore works.
-const buildingDir = "restoring"
+// BuildingDir is the subdirectory in which Restore works.
+const BuildingDir = "restoring"
 
 // CheckNotRestoring returns an error if a restore into dir has not got to its end. An om would take the directory for
 // that of a new, empty store.
 func CheckNotRestoring(dir string) error {
-	_, begun := os.Lstat(filepath.Join(dir, buildingDir))
+	_, begun := os.Lstat(filepath.Join(dir, BuildingDir))
 	if _, ended := os.Lstat(filepath.Join(dir, "table")); begun == nil && ended != nil {
 		return fmt.Errorf("a restore into %s has not finished: repeat it", dir)
 	}
@@ -43,7 +43,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 				fmt.Errorf("%s already has metadata (%s): restore into an empty directory", dir, part))
 		}
 	}
-	building := filepath.Join(dir, buildingDir)
+	building := filepath.Join(dir, BuildingDir)
 	if err := os.RemoveAll(building); err != nil { // from an interrupted attempt
 		return err
 	}

@@ -51,6 +51,9 @@ func (c *call) placeImported(b *ompb.BucketInfo, key, id string, modified int64,
 	if b.Versioning != enabled || (modified == 0 && id == "") {
 		return nil, nil
 	}
+	if modified == 0 && id != nullVersion && c.replicatesVersions(b) { // it would replace that version at the targets
+		return nil, ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
+	}
 	r := &imported{id: id}
 	if id != "" {
 		r.old = c.find(b, key, id)

@@ -127,8 +127,11 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 		}
 		at.Key, at.Generation, at.Ordinal, at.DateNs = v.Key, v.Generation, v.Ordinal, cmp.Or(row.DateNs, v.ModifiedNs)
 		rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker)
-		// A replica may be older than what the target has by now, because the target may be where it came from.
-		existing := rule.GetScanning() && v.Generation <= rule.Since && (t.Resyncing || !v.Imported || !v.Replicated)
+		existing := rule.GetScanning() && v.Generation <= rule.Since
+		if existing && v.Imported && v.Replicated && !t.Resyncing { // it may be stale, if it came from this target
+			t.LeftOut++
+			continue
+		}
 		// A scan deletes nothing. What a target without versions has in place of a marker may be its own.
 		if existing && (t.Address.Versions || newest) &&
 			(!v.DeleteMarker || (rule.DeleteMarkers && t.Address.Versions)) {

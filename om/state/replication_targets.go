@@ -183,6 +183,7 @@ func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule
 		r.Since, r.Scanning = c.index, true
 	}
 	t.Scan, t.ScanBeganNs, t.ScanEndedNs, t.Sent, t.SentBytes = &ompb.ScanPosition{}, c.now(), 0, 0, 0
+	t.LeftOut = 0
 }
 
 // removeTargets ends the replication of a bucket that is being deleted. What has not been sent is dropped.

@@ -38,5 +38,6 @@ func paused(f *Facts) *ompb.Problem {
 	return problem(ompb.Problem_WARNING, "The store is paused after its restore",
 		"It has the state of "+time.Unix(0, r.TimeNs).UTC().Format(time.RFC3339)+". It makes no backups, "+
 			"replicates nothing, sends no events and applies no lifecycle rules.",
-		`Check its lifecycle rules, and make sure that the original is stopped. Then run "ozone backup resume".`, nil)
+		"Check its lifecycle rules, and make sure that the original is stopped. Replicas of its buckets may have "+
+			`newer objects, which it would replace: copy those back first. Then run "ozone backup resume".`, nil)
 }

@@ -85,7 +85,8 @@ type ReplicationTarget struct {
 	Scan         *ScanPosition          `protobuf:"bytes,12,opt,name=scan,proto3" json:"scan,omitempty"` // set while existing versions are being marked
 	ScanBeganNs  int64                  `protobuf:"varint,13,opt,name=scan_began_ns,json=scanBeganNs,proto3" json:"scan_began_ns,omitempty"`
 	ScanEndedNs  int64                  `protobuf:"varint,14,opt,name=scan_ended_ns,json=scanEndedNs,proto3" json:"scan_ended_ns,omitempty"`
-	Resyncing    bool                   `protobuf:"varint,18,opt,name=resyncing,proto3" json:"resyncing,omitempty"` // the scan also marks versions that have arrived by replication
+	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // replicas that the last scan has not marked
+	Resyncing    bool                   `protobuf:"varint,18,opt,name=resyncing,proto3" json:"resyncing,omitempty"`            // the scan also marks versions that have arrived by replication
 	// Only in responses.
 	OldestNs      int64  `protobuf:"varint,15,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // time of the oldest row; 0: there is none
 	Failure       string `protobuf:"bytes,16,opt,name=failure,proto3" json:"failure,omitempty"`                    // the key and the error of the first failed row
@@ -218,6 +219,13 @@ func (x *ReplicationTarget) GetScanBeganNs() int64 {
 func (x *ReplicationTarget) GetScanEndedNs() int64 {
 	if x != nil {
 		return x.ScanEndedNs
+	}
+	return 0
+}
+
+func (x *ReplicationTarget) GetLeftOut() uint64 {
+	if x != nil {
+		return x.LeftOut
 	}
 	return 0
 }
@@ -901,7 +909,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\n" +
 	"\x1dompb/bucket_replication.proto\x12\bozone.om\"K\n" +
 	"\x12ReplicationTargets\x125\n" +
-	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\xd0\x04\n" +
+	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\xeb\x04\n" +
 	"\x11ReplicationTarget\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -918,7 +926,8 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"sent_bytes\x18\v \x01(\x04R\tsentBytes\x12*\n" +
 	"\x04scan\x18\f \x01(\v2\x16.ozone.om.ScanPositionR\x04scan\x12\"\n" +
 	"\rscan_began_ns\x18\r \x01(\x03R\vscanBeganNs\x12\"\n" +
-	"\rscan_ended_ns\x18\x0e \x01(\x03R\vscanEndedNs\x12\x1c\n" +
+	"\rscan_ended_ns\x18\x0e \x01(\x03R\vscanEndedNs\x12\x19\n" +
+	"\bleft_out\x18\x13 \x01(\x04R\aleftOut\x12\x1c\n" +
 	"\tresyncing\x18\x12 \x01(\bR\tresyncing\x12\x1b\n" +
 	"\toldest_ns\x18\x0f \x01(\x03R\boldestNs\x12\x18\n" +
 	"\afailure\x18\x10 \x01(\tR\afailure\x12\x18\n" +

@@ -421,6 +421,10 @@ func TestTargetKeepsItsVersions(t *testing.T) {
 	id := to.versions("forged")[0].VersionID
 	from.put("forged", "ransom", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceVersionID: id,
 		SourceMTime: time.Now(), ReplicationRequest: true}})
+	if _, err := from.s3.PutObject(t.Context(), bucket, "forged", strings.NewReader("x"), 1, "", "",
+		minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceVersionID: id, ReplicationRequest: true}}); err == nil {
+		t.Error("a copy without a date has replaced the version")
+	}
 	from.tag("forged", "", map[string]string{"a": "b"})
 	await(t, "the gateway knows the new rule", func() bool { return !from.target().Scanning })
 	l.set(func() { l.down = false })
@@ -444,12 +448,16 @@ func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	l.set(func() { l.down = true })
 	a.put("key", "newer")
 	a.put("parts", "newer")
+	b.put("seeded", "old", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceMTime: time.Now().Add(-time.Hour), ReplicationRequest: true}})
+	a.put("seeded", "newer")
 	b.replicateTo(a.url)
-	b.settle(0)
+	if b.settle(1); !strings.Contains(replication.Summary(b.target()), "2 existing replicas were left out") {
+		t.Error(replication.Summary(b.target()))
+	}
 	l.set(func() { l.down = false })
 	a.settle(0)
 	wantEqual(a, b, false)
-	for key, size := range map[string]int64{"key": 5, "parts": 5, "imported": 7} {
+	for key, size := range map[string]int64{"key": 5, "parts": 5, "seeded": 5, "imported": 7} {
 		if got := a.versions(key); len(got) != 1 || got[0].Size != size {
 			t.Errorf("%s: %v", key, got)
 		}

@@ -105,6 +105,8 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		} else if v.id != "" && v.id != "null" && there.Get("Etag") != "" {
 			// Somebody has replaced one of the two under its id, and the target's may be the only true one.
 			return 0, refusal("the target has other content with the id of this version")
+		} else if v.newerThere(there) {
+			return 0, refusal("the target has a newer object: delete it there, or write this one again")
 		}
 	}
 	if err = v.copy(ctx); err == nil {
@@ -118,6 +120,16 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		}
 	}
 	return 0, err
+}
+
+// newerThere reports whether the target has other content that a client may have written there after this version.
+// Only a new write here may replace that, and not a scan.
+func (v *version) newerThere(there http.Header) bool {
+	date, err := http.ParseTime(there.Get("Last-Modified"))
+	keepsETag := there.Get(request.SSEHeader) == "" && len(v.parts()) == len(v.Parts)
+	differs := (keepsETag && there.Get("Etag") != request.Quote(v.ETag)) ||
+		there.Get("Content-Length") != strconv.FormatInt(v.Size, 10)
+	return err == nil && differs && !date.Before(v.Modified.Truncate(time.Second))
 }
 
 func (v *version) query() url.Values {

@@ -195,6 +195,9 @@ func Summary(t client.Target) string {
 	if t.Failed > 0 {
 		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)
 	}
+	if t.LeftOut > 0 {
+		state += fmt.Sprintf("; %d existing replicas were left out, and only a resync sends them", t.LeftOut)
+	}
 	if t.Trouble != "" {
 		state += "; " + t.Trouble
 	}
