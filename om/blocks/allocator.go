@@ -48,10 +48,10 @@ func newAllocator(cfg *Config, view *fleet.View, nodes *fleet.Registry, ids *ids
 		growing: make(chan struct{}, 1), open: map[uint64]*openContainer{}}
 }
 
-func (a *allocator) add(c *ompb.ContainerInfo, nodes []*commonpb.Node) {
+func (a *allocator) add(c *ompb.ContainerInfo, nodes []*commonpb.Node, plain bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.open[c.Id] = &openContainer{info: c, nodes: nodes}
+	a.open[c.Id] = &openContainer{info: c, nodes: nodes, plain: plain}
 }
 
 // remove removes a container and returns it, nil if it is not open.
@@ -284,7 +284,7 @@ func (a *allocator) create(ctx context.Context, r allocRequest) error {
 		return err
 	}
 	failpoint.Hit("om/container-created")
-	a.add(resp.GetContainer(), nodes)
+	a.add(resp.GetContainer(), nodes, !r.stripes)
 	return nil
 }
 
