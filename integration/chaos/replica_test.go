@@ -158,7 +158,7 @@ func setStates(t *testing.T, st *storage, dir string, nodes []*integration.Proce
 		ids[strings.TrimSpace(string(id))] = true
 	}
 	for id := range ids {
-		if _, err := st.om.Submit(t.Context(), &ompb.Request{Op: &ompb.Request_SetNodeState{SetNodeState: &ompb.SetNodeState{Node: id, OpState: string(to)}}}); err != nil {
+		if _, err := st.change(t.Context(), &ompb.Request{Op: &ompb.Request_SetNodeState{SetNodeState: &ompb.SetNodeState{Node: id, OpState: string(to)}}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -39,7 +39,7 @@ func secured(dir string, conf map[string]string) ([]byte, error) {
 
 // makeUser creates the user with its secret.
 func (s *storage) makeUser(ctx context.Context) error {
-	_, err := s.om.Submit(ctx, ompb.New(&ompb.GetSecret{
+	_, err := s.change(ctx, ompb.New(&ompb.GetSecret{
 		Name: secureUser, Action: ompb.GetSecret_SET, Secret: secureSecret}))
 	return err
 }

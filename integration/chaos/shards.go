@@ -107,7 +107,7 @@ func (r *run) convert(ctx context.Context) {
 
 func (r *run) setScheme(ctx context.Context, name string) error {
 	config := &ompb.ReplicationConfig{Replication: ompb.ReplicationThree, Scheme: name}
-	_, err := r.storage.om.Submit(ctx, ompb.New(&ompb.SetBucket{Ref: &ompb.BucketRef{Bucket: bucket},
+	_, err := r.storage.change(ctx, ompb.New(&ompb.SetBucket{Ref: &ompb.BucketRef{Bucket: bucket},
 		Change: &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config}}))
 	return err
 }

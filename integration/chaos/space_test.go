@@ -56,7 +56,7 @@ func TestSpaceComesBack(t *testing.T) {
 	halfPut(t, s, 1, objectPath("gateway died"), 16<<20, c.S3Gs[1].Kill)
 	// Replication ONE uses other containers, so there is nothing in them but half a block.
 	one := &ompb.CreateBucket{Volume: "s3v", Bucket: "alone", S3: true, Replication: "ONE"}
-	if _, err := st.om.Submit(t.Context(), &ompb.Request{Op: &ompb.Request_CreateBucket{CreateBucket: one}}); err != nil {
+	if _, err := st.change(t.Context(), &ompb.Request{Op: &ompb.Request_CreateBucket{CreateBucket: one}}); err != nil {
 		t.Fatal(err)
 	}
 	halfPut(t, s, 0, "/alone/half a block", 14<<20, func() {})

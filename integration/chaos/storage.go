@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -323,4 +324,10 @@ func (s *storage) readRange(ctx context.Context, n *commonpb.Node, id *commonpb.
 func sample(list []string) []string {
 	slices.Sort(list)
 	return list[:min(len(list), 10)]
+}
+
+// change submits a change under a client id, as the real client does. Only then is it repeated if an om is slow.
+func (s *storage) change(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	req.ClientId, req.Sequence = rand.Text(), 1
+	return s.om.Submit(ctx, req)
 }
