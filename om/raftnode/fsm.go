@@ -36,7 +36,8 @@ type fsm struct {
 	opts  table.Options
 	snaps *snapshots
 
-	changed func([]*ompb.EventInfo) // Config.Changed
+	changed  func([]*ompb.EventInfo) // Config.Changed
+	advanced func()                  // called after each change of the table
 
 	mu    sync.RWMutex // Restore changes db under the readers
 	db    *table.DB
@@ -57,7 +58,7 @@ func openFSM(dir string, opts table.Options) (*fsm, error) {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
 	opts.VerifyLaterAbove = 0 // for received snapshots: the scrub completes only this Open
-	f := &fsm{dir: dir, opts: opts, db: db}
+	f := &fsm{dir: dir, opts: opts, db: db, advanced: func() {}}
 	return f, f.loaded()
 }
 
@@ -203,6 +204,7 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) {
 	if changes := tx.Changes(); f.changed != nil && len(changes) > 0 {
 		f.changed(changes)
 	}
+	f.advanced()
 	f.applied.set(last.Index)
 }
 

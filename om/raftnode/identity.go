@@ -80,3 +80,18 @@ func (n *Node) noteIdentity() error {
 	}
 	return nil
 }
+
+// keepIdentityNoted returns a function for fsm.advanced. It writes a new identity before the entry that brought it
+// counts as applied, so that no crash can make the node forget an identity that it has acted on.
+func (n *Node) keepIdentityNoted() func() {
+	var noted Identity
+	return func() {
+		if id := n.Identity(); id == noted {
+			return
+		} else if err := n.noteIdentity(); err != nil {
+			n.log.Warn().Err(err).Msg("could not write the cluster's id, will retry")
+		} else {
+			noted = id
+		}
+	}
+}

@@ -85,7 +85,7 @@ func sendAll(from, to *Node) map[string]error {
 	}
 }
 
-// The file with the cluster's id is there as soon as the state has been opened, and is removed when an
+// The file with the cluster's id is there as soon as the state has it, and is removed when an
 // empty directory starts a new cluster.
 func TestClusterFile(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
@@ -100,10 +100,16 @@ func TestClusterFile(t *testing.T) {
 	if id := n.Identity().Cluster; id != "CID-A" {
 		t.Errorf("it has the id %q", id)
 	}
+	if id := NotedIdentity(cfg.Dir).Cluster; id != "CID-A" {
+		t.Errorf("the file has %q when the request is answered", id)
+	}
 	closeNode(t, n)
+	if err := ForgetIdentity(cfg.Dir); err != nil {
+		t.Fatal(err)
+	}
 	closeNode(t, openOne(t, cfg))
 	if id := NotedIdentity(cfg.Dir).Cluster; id != "CID-A" {
-		t.Errorf("the file has %q", id)
+		t.Errorf("the file has %q after a start", id)
 	}
 }
 

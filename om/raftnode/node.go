@@ -235,6 +235,7 @@ func (n *Node) startRaft() (err error) {
 	if n.cache, err = raft.NewLogCache(128, n.logs); err != nil {
 		return err
 	}
+	n.fsm.advanced = n.keepIdentityNoted()
 	rc := n.cfg.raftConfig(n.notify)
 	if n.cfg.Bootstrap {
 		err := raft.BootstrapCluster(rc, n.cache, n.logs.votes, n.snaps, n.trans, n.cfg.configuration())
@@ -287,7 +288,6 @@ func (n *Node) Close() error {
 	n.trans.heartbeats.close()
 	<-drained
 	n.wg.Wait()
-	errs = append(errs, n.noteIdentity()) // the next start may have to replay the log before it knows the cluster
 	return errors.Join(append(errs, n.closeStores())...)
 }
 

@@ -28,16 +28,8 @@ const (
 func (n *Node) checkpointLoop() {
 	lastIndex, lastRequests, lastTime := n.fsm.applied.get(), n.fsm.requests.Load(), time.Now()
 	spoolDue := time.Now().Add(spoolKept)
-	var noted Identity
 	for range ticks.Every(n.ctx, checkpointTick) {
 		now := time.Now()
-		if id := n.Identity(); id != noted {
-			noted = id
-			if err := n.noteIdentity(); err != nil {
-				noted = Identity{} // try again
-				n.log.Warn().Err(err).Msg("could not write the cluster's id")
-			}
-		}
 		if now.After(spoolDue) {
 			spoolDue = now.Add(spoolKept)
 			if err := n.snaps.dropSpool(); err != nil {

@@ -91,6 +91,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return err
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
+	defer f.advanced()
 	return f.loaded()
 }
 
