@@ -84,7 +84,7 @@ func BenchmarkTenMillionBlocks(b *testing.B) {
 	w := &Writer{catalog: NewCatalog(nil), keep: day, packSize: packSize}
 	addLacking(w.catalog, pages, func(piece, *backuppb.Pack) {})
 	for b.Loop() {
-		if lacking := slices.Collect(w.catalog.lacking(pages, w.retire(pages, time.Now()))); len(lacking) > 0 {
+		if lacking := slices.Collect(w.catalog.lacking(pages, w.retire(pages, time.Now(), false))); len(lacking) > 0 {
 			b.Fatal(len(lacking), "pieces are lacking")
 		}
 	}

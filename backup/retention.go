@@ -21,10 +21,11 @@ const tinyPacks = 16
 
 // retire returns the packs that a base with these blocks leaves out: those without a needed piece, and those whose
 // pieces are better sent again from the store. That is so if a pack is tiny or a third dead, and at the latest when it
-// has had a dead piece for the time for which points are kept. So deleted data do not stay for ever.
+// has had a dead piece for the time for which points are kept. So deleted data do not stay for ever. After a purge, it
+// is so for every pack in which more is dead than at the last base.
 //
 // After a failed round nothing is sent again, because the store may have lost a block that only the backup has.
-func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time) map[*backuppb.Pack]bool {
+func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	live, tiny, tinyPack := map[*backuppb.Pack]uint64{}, 0, w.packSize/24
 	for _, page := range pages {
 		blocks := page.Blocks()
@@ -42,9 +43,12 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time) map[*backuppb
 	}
 	retired := map[*backuppb.Pack]bool{}
 	for _, p := range w.catalog.packs {
-		if live[p] < p.Size && p.DeadSinceNs == 0 {
+		if dead := p.Size - live[p]; purged && dead > p.DeadBytes {
+			p.DeadSinceNs = 1 // overdue, also if this round cannot replace it
+		} else if dead > 0 && p.DeadSinceNs == 0 {
 			p.DeadSinceNs = now.UnixNano()
 		}
+		p.DeadBytes = p.Size - live[p]
 		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
 		wasteful := 3*live[p] <= 2*p.Size || (p.Size < tinyPack && tiny >= tinyPacks)
 		retired[p] = live[p] == 0 || (!w.failed && (overdue || wasteful))

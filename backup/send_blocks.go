@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,14 +26,16 @@ import (
 
 const (
 	// packers is how many packs are filled or sent at a time.
-	packers = 4
+	packers = 3
+	// maxReaders is how many pieces of one pack are read at a time. A pack gets one for each readerPieces pieces.
+	maxReaders, readerPieces = 16, 64
 	// packPieces limits a pack of tiny blocks, so that it is filled in a short time.
 	packPieces = 32 << 10
 	// saveProgress is how much work is repeated at most after a crash, besides the packs that were under way.
 	saveProgress = time.Minute
 	// maxKept is the largest round whose blocks om is asked to keep. A larger one may fail, and leaves a smaller one.
 	maxKept = 100_000
-	// maxUnavailable is after how many failed reads in a pack the rest of a container is left to the next round.
+	// maxUnavailable is after how many failed reads a reader leaves the rest of a container to the next round.
 	maxUnavailable = 8
 )
 
@@ -188,24 +191,45 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 
 // fill reads pieces into the memory of a pack. It leaves out those that cannot be read.
 func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backuppb.Pack {
-	pack := &backuppb.Pack{Name: newName(packsFolder, s.chain)}
+	places := make([][]byte, len(plan))
+	for i, rest := 0, data; i < len(plan); i++ {
+		places[i], rest = rest[:plan[i].stored()], rest[plan[i].stored():]
+	}
+	var readers sync.WaitGroup
+	var taken atomic.Int64 // the readers take turns, so the disk sees the pieces almost in order
+	for range min(1+len(plan)/readerPieces, maxReaders) {
+		readers.Go(func() { s.read(ctx, plan, places, &taken) })
+	}
+	readers.Wait()
+	pack, count := &backuppb.Pack{Name: newName(packsFolder, s.chain)}, 0
+	for i, p := range plan {
+		if places[i] != nil {
+			copy(data[pack.Size:], places[i]) // closes the gaps
+			appendPiece(pack, p.piece, count)
+			count++
+		}
+	}
+	return pack
+}
+
+// read reads the pieces that nobody has taken into their places. It sets the place to nil if that fails.
+func (s *sending) read(ctx context.Context, plan []wanted, places [][]byte, taken *atomic.Int64) {
 	var from *client.ContainerReader
 	var broken error // of the whole container
-	count, unavailable := 0, 0
-	for _, p := range plan {
+	unavailable := 0
+	for i := taken.Add(1) - 1; i < int64(len(plan)); i = taken.Add(1) - 1 {
+		p := plan[i]
 		if from == nil || from.ID != p.container {
 			from, broken = s.store.Client.ReadContainer(ctx, p.container)
 		}
 		err := cmp.Or(ctx.Err(), broken)
 		if err == nil {
-			err = readPiece(ctx, from, p, data[pack.Size:][:p.stored()])
+			err = readPiece(ctx, from, p, places[i])
 		}
 		if err == nil {
-			appendPiece(pack, p.piece, count)
-			count++
 			continue
 		}
-		if errors.Is(err, ozerr.Unavailable) {
+		if places[i] = nil; errors.Is(err, ozerr.Unavailable) {
 			if unavailable++; unavailable >= maxUnavailable {
 				broken = err
 			}
@@ -217,7 +241,6 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 		s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d (%s)", p.container, p.local, ozerr.CodeOf(err)))
 		s.mu.Unlock()
 	}
-	return pack
 }
 
 func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to []byte) error {

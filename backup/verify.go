@@ -135,8 +135,8 @@ func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
 // Verdict says which points can be restored.
 type Verdict struct {
 	Intact, Broken []Point
-	Damage         []error
-	Bytes          uint64 // that were read
+	Damage         []error // of files; a point is also broken if it lacks blocks that the store could not read
+	Bytes          uint64  // that were read
 }
 
 // Verify reads every file that the points need. It calls progress with the size of each.
@@ -164,9 +164,6 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		maps.Copy(damaged, found)
 		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
 		for _, f := range l.Files {
-			if f.Lost > 0 {
-				damaged["lost"] = errors.New("some points lack objects that the store could not read")
-			}
 			if f.Lost > 0 || slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged) {
 				break
 			}

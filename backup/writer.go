@@ -24,6 +24,8 @@ const (
 	day = 24 * time.Hour
 	// shortestChain is how long a chain is continued although its changes outweigh its base.
 	shortestChain = 10 * time.Minute
+	// clockSkew is how far the clocks of two oms are expected to differ at most.
+	clockSkew = time.Minute
 	// metadataFile is the size of the files with metadata. om waits only a minute while one is written.
 	metadataFile = 8 << 20
 	// metadataInPoint is how much of the metadata is stored in the point itself.
@@ -224,7 +226,13 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	}
 	retired := map[*backuppb.Pack]bool{}
 	if point.IsBase() {
-		retired = w.retire(blocks, h.Time)
+		// The state is read again, so that it includes every purge that the blocks reflect.
+		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+		if err != nil {
+			return err
+		}
+		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.last.chain.start.time())
+		retired = w.retire(blocks, h.Time, purged)
 	}
 	// A block that cannot be read may be in a retired pack. The round after a failure retires none that has one.
 	r.acceptLost = r.acceptLost && w.failed

@@ -11,7 +11,7 @@ import (
 )
 
 // BackupJob is the name of the job lease of the backup, and its label in the metrics.
-const BackupJob = "backup"
+const BackupJob = ompb.BackupJob
 
 // BackupState returns what a backup of the whole store, or its restore, has to know.
 func (c *Client) BackupState(ctx context.Context, req *ompb.GetBackupState) (*ompb.BackupState, error) {
@@ -28,6 +28,12 @@ func (c *Client) ResumeAfterRestore(ctx context.Context) error {
 	if err == nil {
 		_, err = c.submitOnce(ctx, ompb.New(&ompb.ResumeAfterRestore{}))
 	}
+	return err
+}
+
+// ForgetBackup ends the warning that no gateway makes backups any more.
+func (c *Client) ForgetBackup(ctx context.Context) error {
+	_, err := c.submit(ctx, ompb.New(&ompb.ExpectBackup{}))
 	return err
 }
 

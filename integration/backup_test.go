@@ -150,6 +150,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	check(t, os.Rename(usb+".away", usb))
 	admin.run("backup resume")
 	admin.awaitOutput("backup list "+usb, "of the store that was restored")
+	admin.refuses("backup forget", "still runs")
 	store.kill()
 
 	packs, _ := filepath.Glob(usb + "/packs/*/*")

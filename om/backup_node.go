@@ -50,6 +50,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	}
 	recount := out.Restoring && time.Since(b.counted) > backupReports
 	err := s.node.View(func(tx *table.Txn) error {
+		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
 		if out.Restore = table.Restore.Get(tx, nil); recount {
 			b.reports, b.counted = containersInBackup(tx), time.Now()
 		}

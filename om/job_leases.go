@@ -9,6 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/jobs"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -32,15 +33,38 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 		return &ompb.Response{}, err
 	}
 	lease, err := t.jobs.Lease(time.Now(), req)
+	if req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0 && !s.backupNeeds().GetContinuous() {
+		// If this fails, as it does before an upgrade is finalized, the next renewal tries again.
+		_, _ = s.node.Change(ctx, ompb.New(&ompb.ExpectBackup{Continuous: true}))
+	}
 	return &ompb.Response{Result: &ompb.Response_JobLease{JobLease: lease}}, err
 }
 
-// jobStatus returns how far the jobs are; nothing if this om does not lead.
+// backupNeeds returns nil if om has not recorded any, or the store is paused.
+func (s *Server) backupNeeds() *ompb.BackupNeeds {
+	needs, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.BackupNeeds { // fails only if om ends
+		if state.Paused(tx) {
+			return nil
+		}
+		return table.Backup.Get(tx, nil)
+	})
+	return needs
+}
+
+// jobStatus returns how far the jobs are; nothing if this om does not lead. The reports are only in memory, but a
+// backup that has stopped must be missed after a restart too.
 func (s *Server) jobStatus() []*ompb.JobStatus {
-	if s.currentTerm() == nil {
+	t := s.currentTerm()
+	if t == nil {
 		return nil
 	}
-	return s.withReplications(s.reportedJobs())
+	if needs := s.backupNeeds(); needs.GetContinuous() {
+		t.jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * jobs.Period),
+			Error: `start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
+	} else if needs != nil {
+		t.jobs.Forget(time.Now(), ompb.BackupJob)
+	}
+	return s.withReplications(t.jobs.Status(time.Now()))
 }
 
 func (s *Server) reportedJobs() []*ompb.JobStatus {

@@ -71,14 +71,15 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {
-	return &cobra.Command{
+	var overwrite bool
+	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Let a restored store take the place of its original",
 		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again. A
 trial restore also begins to fill its disks. The original must not run any more.
 
-A replica of a bucket may have objects that are newer than the backup. Copy those back first, or
-remove the rule: the changes that were waiting at the time of the backup are sent again.
+The changes that were waiting for a replica at the time of the backup are sent again. At a replica
+without versions they could replace or delete newer objects, so the command then refuses.
 
   ozone backup resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -86,11 +87,29 @@ remove the rule: the changes that were waiting at the time of the backup are sen
 				state, err := store.Client.BackupState(cmd.Context(), &ompb.GetBackupState{})
 				if err == nil && state.Restore == nil {
 					return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
-				} else if err == nil {
+				} else if err == nil && state.Restore.Paused && !overwrite {
+					err = spareReplicas(cmd.Context(), store.Client)
+				}
+				if err == nil {
 					err = store.Client.ResumeAfterRestore(cmd.Context())
 				}
 				return s.Done(err, "The store is not paused any more.\n")
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&overwrite, "overwrite-replicas", false, "send old changes even if a replica may be newer")
+	return cmd
+}
+
+// spareReplicas fails if old changes wait for a target that keeps no versions.
+func spareReplicas(ctx context.Context, c *client.Client) error {
+	targets, err := c.ListTargets(ctx, client.BucketRef{})
+	for _, t := range targets {
+		if t.Enabled && !t.Versions && (t.Waiting > 0 || t.Scanning) {
+			return ozerr.New(ozerr.InvalidRequest, "old changes of bucket %s would replace or delete newer objects at "+
+				"%s/%s: copy those back first and add --overwrite-replicas, or remove the rule", t.Source.Bucket,
+				t.URL, t.Bucket)
+		}
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -14,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -31,7 +33,7 @@ A store that is started with OZONE_BACKUP_TO=PLACE adds a point to its backup ev
   ozone backup list /mnt/usb/store1
   ozone backup restore /mnt/usb/store1 /disk{1...6}`,
 		newRunCommand(s), newListCommand(s), newVerifyCommand(s), newRestoreCommand(s), newWaitCommand(s),
-		newResumeCommand(s))
+		newResumeCommand(s), newForgetCommand(s))
 }
 
 // failed gives a code to an error of package backup.
@@ -100,6 +102,30 @@ func newListCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
+func newForgetCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "forget",
+		Short: "Stop the warning about a backup that you have turned off",
+		Long: `A store that has once run with OZONE_BACKUP_TO warns when it runs without it. This command says
+that you have removed the setting on purpose. It deletes nothing.
+
+  ozone backup forget`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				status, err := store.Client.Status(cmd.Context())
+				running := func(j client.JobStatus) bool { return j.Job == client.BackupJob && j.Running }
+				if slices.ContainsFunc(status.Jobs, running) {
+					return ozerr.New(ozerr.InvalidRequest,
+						"the backup still runs: first restart the store, or its gateways, without OZONE_BACKUP_TO")
+				} else if err == nil {
+					err = store.Client.ForgetBackup(cmd.Context())
+				}
+				return s.Done(err, "The store does not expect a continuous backup any more.\n")
+			})
+		},
+	}
+}
+
 func newVerifyCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify <place>",
@@ -128,9 +154,13 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 			if len(v.Intact) > 0 {
 				newest = timeOf(v.Intact[len(v.Intact)-1])
 			}
-			return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. Delete "+
-				`the damaged files and restart the store, or repeat "ozone backup run": new points are then complete`,
-				len(v.Broken), len(points), cmp.Or(newest, "none"))
+			advice := `Delete the damaged files and restart the store, or repeat "ozone backup run": new points ` +
+				"are then complete"
+			if len(v.Damage) == 0 {
+				advice = `They lack objects that the store could not read: see "ozone admin container report"`
+			}
+			return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. %s",
+				len(v.Broken), len(points), cmp.Or(newest, "none"), advice)
 		},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -41,6 +42,8 @@ mini.backup.keep (30 days). An interrupted run continues where it was.
   ozone backup run --new /mnt/usb/store1     # the first time
   ozone backup run /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// Most of the memory is buffers and lists without pointers, so collecting it often costs little.
+			defer debug.SetGCPercent(debug.SetGCPercent(15))
 			settings, err := s.Config()
 			if err != nil {
 				return err

@@ -91,8 +91,8 @@ func printBackupNote(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	if !slices.ContainsFunc(status.Jobs, func(j client.JobStatus) bool { return j.Job == client.BackupJob }) {
 		return err
 	}
-	return s.Printf("The backup keeps the data for up to twice mini.backup.keep, which is two months by default; " +
-		"with object lock, three times.\n")
+	return s.Printf("The backup keeps the data for mini.backup.keep, which is 30 days by default, and two more days; " +
+		"with object lock, for twice that time.\n")
 }
 
 // printUnpurged says where data remains that the user probably wants to erase.

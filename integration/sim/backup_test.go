@@ -281,6 +281,48 @@ func TestPruning(t *testing.T) {
 	}
 }
 
+// TestPurgeLeavesTheBackup purges a small object, whose pack would otherwise stay for twice the time of the points.
+func TestPurgeLeavesTheBackup(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	const keep = 16 * time.Minute // a quarter of it takes the place of the day
+	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = keep }, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		want := objects{"lasting": c.store("lasting", 2<<20)}
+		c.store("secret", 100)
+		c.awaitBackup(2 * time.Minute)
+		first := v.files("packs/")
+		c.remove("secret")
+		_, err := c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{Prefix: "secret"})
+		c.must(err)
+		time.Sleep(keep + 2*(keep/4+time.Minute))
+		if len(first) != 1 {
+			t.Fatalf("the test needs both objects in one pack: %v", first)
+		}
+		for name := range first {
+			if v.files("packs/")[name] > 0 {
+				t.Errorf("%s is still there", name)
+			}
+		}
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+// TestStoppedBackupIsMissed starts a store again without the settings of its backup.
+func TestStoppedBackupIsMissed(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, _ *vault) {
+		c.awaitBackup(2 * time.Minute)
+		c.stop("s3g1", "om1")
+		c.backup = backup.Config{}
+		c.startSite()
+		c.awaitProblem(time.Minute, "ozone backup forget")
+		c.must(c.admin.ForgetBackup(c.ctx()))
+		if status, err := c.admin.Status(c.ctx()); err != nil || len(status.Jobs) > 0 {
+			t.Errorf("after it was forgotten: %+v, %v", status.Jobs, err)
+		}
+	})
+}
+
 // refusingJunk answers for the attacker's bases as a bucket does if he has encrypted them with a key of his own.
 type refusingJunk struct{ http.RoundTripper }
 

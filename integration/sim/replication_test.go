@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
@@ -44,6 +48,33 @@ func TestReplicationUnderFaults(t *testing.T) {
 		if n := len(e.describe("versions")); n < 100 {
 			t.Errorf("the test proves nothing: there are only %d versions", n)
 		}
+	})
+}
+
+var outage = flag.Duration("sim.outage", 5*time.Minute, "for how long the target is gone in TestTargetIsGoneForLong")
+
+// TestTargetIsGoneForLong writes a thousand objects while the gateway of the target is off.
+func TestTargetIsGoneForLong(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		e := &episode{cluster: newSite(t, 1, 1<<30)}
+		e.replicates = true
+		e.startSite()
+		e.replicate(bucket.Bucket, true)
+		s3 := e.s3()
+		for i := range 1000 {
+			_, err := s3.PutObject(e.ctx(), bucket.Bucket, fmt.Sprint(i%700), strings.NewReader("new"), 3,
+				minio.PutObjectOptions{DisableContentSha256: true})
+			e.must(err)
+			time.Sleep(*outage / 1000)
+		}
+		if targets, err := e.admin.ListTargets(e.ctx(), bucket); err != nil || targets[0].Waiting != 1000 {
+			t.Fatalf("not everything waits: %+v, %v", targets, err)
+		}
+		e.start("s3g2")
+		e.await("the target has caught up", time.Minute, func() error { return e.compareWithTarget(bucket.Bucket) })
 	})
 }
 

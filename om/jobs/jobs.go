@@ -116,6 +116,23 @@ func (j *job) note(now time.Time, r *ompb.JobReport) {
 	}
 }
 
+// Expect gives a job a report, unless a holder has sent one in this term.
+func (b *Board) Expect(name string, r *ompb.JobReport) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	j := cmp.Or(b.jobs[name], &job{since: b.began})
+	b.jobs[name], j.report = j, cmp.Or(j.report, r)
+}
+
+// Forget removes a job, unless somebody has its lease.
+func (b *Board) Forget(now time.Time, name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if j := b.jobs[name]; j != nil && !now.Before(j.until) {
+		delete(b.jobs, name)
+	}
+}
+
 // Status returns the jobs that have been reported, by name.
 func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
 	b.mu.Lock()

@@ -80,6 +80,7 @@ var changes = newHandlers(
 	handle((*call).pruneResults),
 	handle((*call).resumeFromCopy),
 	handle((*call).resumeAfterRestore),
+	handle((*call).expectBackup),
 )
 
 // reads maps each request of kind READ to its handler.

@@ -127,6 +127,8 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	if out.Next == nil && FeatureLevel(c.tx) >= GuardLevel {
 		out.Forks = c.forksOf(b)
 	}
+	// Also if nothing was dropped: the backup may have what the bucket did not keep.
+	c.changeBackupNeeds(func(n *ompb.BackupNeeds) { n.PurgedNs = c.now() })
 	c.putOrForget(b.Id, h)
 	return droppedResponse(out), nil
 }

@@ -53,6 +53,7 @@
 //	'Q' unsent  bucket u64, target u64, failed u8, pos.    Unsent; the position is index u64, ordinal u32
 //	'r' unsentN bucket u64, target u64, esc(key), id       rows in 'Q' of this version u32, failed ones of them u32
 //	'A' restore (nothing)                                  RestoreInfo
+//	'W' backup (nothing)                                   BackupNeeds
 //	'M' applied (nothing)                                  index u64, term u64
 //
 // Every value starts with the format byte 0x01. So no value is empty, and the format of every kind

@@ -31,6 +31,7 @@ var (
 	VersionIDs = Raw{'n'}
 	Events     = rowsOf[ompb.EventInfo]('E')
 	Restore    = rowsOf[ompb.RestoreInfo]('A')
+	Backup     = rowsOf[ompb.BackupNeeds]('W')
 	Usage      = decodedOf[ompb.Usage]('q')
 )
 

@@ -174,6 +174,7 @@ type BackupState struct {
 	KeptNs        int64                  `protobuf:"varint,7,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`          // how long om keeps a freed block without KeepBlocks
 	Cluster       string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,6 +272,13 @@ func (x *BackupState) GetRecovery() uint64 {
 	return 0
 }
 
+func (x *BackupState) GetPurgedNs() int64 {
+	if x != nil {
+		return x.PurgedNs
+	}
+	return 0
+}
+
 // ResumeAfterRestore ends the pause of a restored store.
 type ResumeAfterRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -308,6 +316,104 @@ func (*ResumeAfterRestore) Descriptor() ([]byte, []int) {
 	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
 }
 
+// BackupNeeds is the row that says what the store needs from its backup.
+type BackupNeeds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Continuous    bool                   `protobuf:"varint,1,opt,name=continuous,proto3" json:"continuous,omitempty"`             // a gateway has made backups, so the status warns if none does
+	PurgedNs      int64                  `protobuf:"varint,2,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // when a purge has last erased something, which must leave the backup too
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupNeeds) Reset() {
+	*x = BackupNeeds{}
+	mi := &file_ompb_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupNeeds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupNeeds) ProtoMessage() {}
+
+func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupNeeds.ProtoReflect.Descriptor instead.
+func (*BackupNeeds) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BackupNeeds) GetContinuous() bool {
+	if x != nil {
+		return x.Continuous
+	}
+	return false
+}
+
+func (x *BackupNeeds) GetPurgedNs() int64 {
+	if x != nil {
+		return x.PurgedNs
+	}
+	return 0
+}
+
+// ExpectBackup sets BackupNeeds.continuous.
+type ExpectBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Continuous    bool                   `protobuf:"varint,1,opt,name=continuous,proto3" json:"continuous,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpectBackup) Reset() {
+	*x = ExpectBackup{}
+	mi := &file_ompb_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpectBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpectBackup) ProtoMessage() {}
+
+func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpectBackup.ProtoReflect.Descriptor instead.
+func (*ExpectBackup) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ExpectBackup) GetContinuous() bool {
+	if x != nil {
+		return x.Continuous
+	}
+	return false
+}
+
 var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
@@ -323,7 +429,7 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
-	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\x99\x02\n" +
+	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\xb6\x02\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -335,8 +441,19 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"secret_key\x18\x06 \x01(\fR\tsecretKey\x12\x17\n" +
 	"\akept_ns\x18\a \x01(\x03R\x06keptNs\x12\x18\n" +
 	"\acluster\x18\b \x01(\tR\acluster\x12\x1a\n" +
-	"\brecovery\x18\t \x01(\x04R\brecovery\"\x14\n" +
-	"\x12ResumeAfterRestoreB-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
+	"\brecovery\x18\t \x01(\x04R\brecovery\x12\x1b\n" +
+	"\tpurged_ns\x18\n" +
+	" \x01(\x03R\bpurgedNs\"\x14\n" +
+	"\x12ResumeAfterRestore\"J\n" +
+	"\vBackupNeeds\x12\x1e\n" +
+	"\n" +
+	"continuous\x18\x01 \x01(\bR\n" +
+	"continuous\x12\x1b\n" +
+	"\tpurged_ns\x18\x02 \x01(\x03R\bpurgedNs\".\n" +
+	"\fExpectBackup\x12\x1e\n" +
+	"\n" +
+	"continuous\x18\x01 \x01(\bR\n" +
+	"continuousB-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
 
 var (
 	file_ompb_backup_proto_rawDescOnce sync.Once
@@ -350,12 +467,14 @@ func file_ompb_backup_proto_rawDescGZIP() []byte {
 	return file_ompb_backup_proto_rawDescData
 }
 
-var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_ompb_backup_proto_goTypes = []any{
 	(*RestoreInfo)(nil),        // 0: ozone.om.RestoreInfo
 	(*GetBackupState)(nil),     // 1: ozone.om.GetBackupState
 	(*BackupState)(nil),        // 2: ozone.om.BackupState
 	(*ResumeAfterRestore)(nil), // 3: ozone.om.ResumeAfterRestore
+	(*BackupNeeds)(nil),        // 4: ozone.om.BackupNeeds
+	(*ExpectBackup)(nil),       // 5: ozone.om.ExpectBackup
 }
 var file_ompb_backup_proto_depIdxs = []int32{
 	0, // 0: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
@@ -377,7 +496,7 @@ func file_ompb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_backup_proto_rawDesc), len(file_ompb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

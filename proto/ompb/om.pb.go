@@ -459,6 +459,7 @@ type Request struct {
 	//	*Request_GetBackup
 	//	*Request_GetBackupState
 	//	*Request_ResumeAfterRestore
+	//	*Request_ExpectBackup
 	//	*Request_PlanUndo
 	//	*Request_ListAccidents
 	//	*Request_RestoreKeys
@@ -1372,6 +1373,15 @@ func (x *Request) GetResumeAfterRestore() *ResumeAfterRestore {
 	return nil
 }
 
+func (x *Request) GetExpectBackup() *ExpectBackup {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ExpectBackup); ok {
+			return x.ExpectBackup
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetPlanUndo() *PlanUndo {
 	if x != nil {
 		if x, ok := x.Op.(*Request_PlanUndo); ok {
@@ -1865,6 +1875,10 @@ type Request_ResumeAfterRestore struct {
 	ResumeAfterRestore *ResumeAfterRestore `protobuf:"bytes,601,opt,name=resume_after_restore,json=resumeAfterRestore,proto3,oneof"`
 }
 
+type Request_ExpectBackup struct {
+	ExpectBackup *ExpectBackup `protobuf:"bytes,620,opt,name=expect_backup,json=expectBackup,proto3,oneof"`
+}
+
 type Request_PlanUndo struct {
 	PlanUndo *PlanUndo `protobuf:"bytes,220,opt,name=plan_undo,json=planUndo,proto3,oneof"`
 }
@@ -2100,6 +2114,8 @@ func (*Request_GetBackup) isRequest_Op() {}
 func (*Request_GetBackupState) isRequest_Op() {}
 
 func (*Request_ResumeAfterRestore) isRequest_Op() {}
+
+func (*Request_ExpectBackup) isRequest_Op() {}
 
 func (*Request_PlanUndo) isRequest_Op() {}
 
@@ -18703,7 +18719,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xcc<\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\x98=\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18842,7 +18858,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12O\n" +
 	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12]\n" +
 	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\x12resumeAfterRestore\x12:\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\x12resumeAfterRestore\x12J\n" +
+	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x06H\x00R\fexpectBackup\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12I\n" +
 	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12I\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x02H\x00R\vrestoreKeys\x12J\n" +
@@ -20697,20 +20715,21 @@ var file_ompb_om_proto_goTypes = []any{
 	(*LeaseJob)(nil),                  // 221: ozone.om.LeaseJob
 	(*GetBackupState)(nil),            // 222: ozone.om.GetBackupState
 	(*ResumeAfterRestore)(nil),        // 223: ozone.om.ResumeAfterRestore
-	(*commonpb.Error)(nil),            // 224: ozone.common.Error
-	(*BackupState)(nil),               // 225: ozone.om.BackupState
-	(*JobLease)(nil),                  // 226: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 227: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 228: ozone.om.UnsentList
-	(*TargetAddress)(nil),             // 229: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 230: ozone.common.Block
-	(*commonpb.Node)(nil),             // 231: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 232: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 233: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 234: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 235: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 236: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 237: google.protobuf.FieldOptions
+	(*ExpectBackup)(nil),              // 224: ozone.om.ExpectBackup
+	(*commonpb.Error)(nil),            // 225: ozone.common.Error
+	(*BackupState)(nil),               // 226: ozone.om.BackupState
+	(*JobLease)(nil),                  // 227: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 228: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 229: ozone.om.UnsentList
+	(*TargetAddress)(nil),             // 230: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 231: ozone.common.Block
+	(*commonpb.Node)(nil),             // 232: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 233: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 234: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 235: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 236: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 237: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 238: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	9,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20797,305 +20816,306 @@ var file_ompb_om_proto_depIdxs = []int32{
 	124, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
 	222, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
 	223, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	171, // 84: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	168, // 85: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	176, // 86: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	178, // 87: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	180, // 88: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	181, // 89: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	182, // 90: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	183, // 91: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	184, // 92: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	185, // 93: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	186, // 94: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	190, // 95: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	193, // 96: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	196, // 97: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	197, // 98: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	198, // 99: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	199, // 100: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 101: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	224, // 102: ozone.om.Response.error:type_name -> ozone.common.Error
-	13,  // 103: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	14,  // 104: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	20,  // 105: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	42,  // 106: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	53,  // 107: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	56,  // 108: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	61,  // 109: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	58,  // 110: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	35,  // 111: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	69,  // 112: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	72,  // 113: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	74,  // 114: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	78,  // 115: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	80,  // 116: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	109, // 117: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	105, // 118: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	122, // 119: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	148, // 120: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	153, // 121: ozone.om.Response.users:type_name -> ozone.om.UserList
-	130, // 122: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	85,  // 123: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	90,  // 124: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	95,  // 125: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	118, // 126: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	125, // 127: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	225, // 128: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	164, // 129: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	99,  // 130: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	159, // 131: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	21,  // 132: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	111, // 133: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	226, // 134: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	227, // 135: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	228, // 136: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	128, // 137: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	172, // 138: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	169, // 139: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	177, // 140: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	179, // 141: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	188, // 142: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	187, // 143: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	191, // 144: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	21,  // 145: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	13,  // 146: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	29,  // 147: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	35,  // 148: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	15,  // 149: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	15,  // 150: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 151: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 152: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 153: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	28,  // 154: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	204, // 155: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	21,  // 156: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	167, // 157: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	195, // 158: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	15,  // 159: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	23,  // 160: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	23,  // 161: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	30,  // 162: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	15,  // 163: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 164: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 165: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 166: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	28,  // 167: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	35,  // 168: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	32,  // 169: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	189, // 170: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 171: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	229, // 172: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	205, // 173: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	15,  // 174: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	206, // 175: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	15,  // 176: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	38,  // 177: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	207, // 178: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	39,  // 179: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
-	39,  // 180: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
-	41,  // 181: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	20,  // 182: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	208, // 183: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	209, // 184: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	210, // 185: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	44,  // 186: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	203, // 187: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	43,  // 188: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	44,  // 189: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	230, // 190: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	45,  // 191: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	29,  // 192: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	48,  // 193: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	49,  // 194: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	47,  // 195: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	15,  // 196: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	43,  // 197: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	44,  // 198: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	230, // 199: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	50,  // 200: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	29,  // 201: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	48,  // 202: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	49,  // 203: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	15,  // 204: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	166, // 205: ozone.om.GetKey.at:type_name -> ozone.om.At
-	46,  // 206: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	20,  // 207: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	211, // 208: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	231, // 209: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	232, // 210: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	15,  // 211: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 212: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	46,  // 213: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	15,  // 214: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	46,  // 215: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	15,  // 216: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	60,  // 217: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	50,  // 218: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	62,  // 219: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	224, // 220: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	15,  // 221: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	50,  // 222: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 223: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	50,  // 224: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	43,  // 225: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	29,  // 226: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	48,  // 227: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	49,  // 228: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	44,  // 229: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	166, // 230: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	15,  // 231: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	50,  // 232: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	50,  // 233: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 234: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	212, // 235: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	15,  // 236: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	29,  // 237: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	15,  // 238: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	48,  // 239: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	15,  // 240: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	43,  // 241: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	29,  // 242: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	48,  // 243: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	49,  // 244: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	43,  // 245: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	20,  // 246: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	46,  // 247: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	29,  // 248: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	48,  // 249: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	49,  // 250: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	15,  // 251: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 252: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	44,  // 253: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	230, // 254: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	44,  // 255: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	230, // 256: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	15,  // 257: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	72,  // 258: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	69,  // 259: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	15,  // 260: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	45,  // 261: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	50,  // 262: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	44,  // 263: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	44,  // 264: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	15,  // 265: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 266: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	69,  // 267: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	1,   // 268: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
-	81,  // 269: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	233, // 270: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	231, // 271: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	232, // 272: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	233, // 273: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	233, // 274: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	230, // 275: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	234, // 276: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	86,  // 277: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	232, // 278: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	234, // 279: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	85,  // 280: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	91,  // 281: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	231, // 282: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	93,  // 283: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	213, // 284: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	102, // 285: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	214, // 286: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	215, // 287: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	216, // 288: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	102, // 289: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	94,  // 290: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	96,  // 291: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	97,  // 292: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	97,  // 293: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	97,  // 294: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	97,  // 295: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	217, // 296: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	218, // 297: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	100, // 298: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	233, // 299: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	2,   // 300: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	102, // 301: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	85,  // 302: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	231, // 303: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	107, // 304: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	106, // 305: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	115, // 306: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	114, // 307: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	96,  // 308: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	235, // 309: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	112, // 310: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	3,   // 311: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	115, // 312: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	123, // 313: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	4,   // 314: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	123, // 315: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	232, // 316: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	234, // 317: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	231, // 318: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	232, // 319: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
-	232, // 320: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	142, // 321: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	233, // 322: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	143, // 323: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	148, // 324: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	5,   // 325: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	156, // 326: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	155, // 327: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	155, // 328: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	161, // 329: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	43,  // 330: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	15,  // 331: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	162, // 332: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	189, // 333: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 334: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	169, // 335: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	170, // 336: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	15,  // 337: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	166, // 338: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	166, // 339: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	174, // 340: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	173, // 341: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	173, // 342: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	175, // 343: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	46,  // 344: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	224, // 345: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	15,  // 346: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 347: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	224, // 348: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	15,  // 349: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	15,  // 350: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	166, // 351: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	15,  // 352: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 353: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 354: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 355: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	188, // 356: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	15,  // 357: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 358: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	166, // 359: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	192, // 360: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	46,  // 361: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	46,  // 362: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	15,  // 363: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	166, // 364: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	16,  // 365: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	194, // 366: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	194, // 367: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	15,  // 368: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	189, // 369: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	20,  // 370: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	236, // 371: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	54,  // 372: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	101, // 373: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	97,  // 374: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	237, // 375: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	237, // 376: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	7,   // 377: ozone.om.operation:type_name -> ozone.om.Operation
-	378, // [378:378] is the sub-list for method output_type
-	378, // [378:378] is the sub-list for method input_type
-	377, // [377:378] is the sub-list for extension type_name
-	375, // [375:377] is the sub-list for extension extendee
-	0,   // [0:375] is the sub-list for field type_name
+	224, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	171, // 85: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	168, // 86: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	176, // 87: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	178, // 88: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	180, // 89: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	181, // 90: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	182, // 91: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	183, // 92: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	184, // 93: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	185, // 94: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	186, // 95: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	190, // 96: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	193, // 97: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	196, // 98: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	197, // 99: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	198, // 100: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	199, // 101: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 102: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	225, // 103: ozone.om.Response.error:type_name -> ozone.common.Error
+	13,  // 104: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	14,  // 105: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	20,  // 106: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	42,  // 107: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	53,  // 108: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	56,  // 109: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	61,  // 110: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	58,  // 111: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	35,  // 112: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	69,  // 113: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	72,  // 114: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	74,  // 115: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	78,  // 116: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	80,  // 117: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	109, // 118: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	105, // 119: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	122, // 120: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	148, // 121: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	153, // 122: ozone.om.Response.users:type_name -> ozone.om.UserList
+	130, // 123: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	85,  // 124: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	90,  // 125: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	95,  // 126: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	118, // 127: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	125, // 128: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	226, // 129: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	164, // 130: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	99,  // 131: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	159, // 132: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	21,  // 133: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	111, // 134: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	227, // 135: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	228, // 136: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	229, // 137: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	128, // 138: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	172, // 139: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	169, // 140: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	177, // 141: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	179, // 142: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	188, // 143: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	187, // 144: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	191, // 145: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	21,  // 146: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	13,  // 147: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	29,  // 148: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	35,  // 149: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	15,  // 150: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	15,  // 151: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 152: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 153: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 154: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	28,  // 155: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	204, // 156: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	21,  // 157: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	167, // 158: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	195, // 159: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	15,  // 160: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	23,  // 161: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	23,  // 162: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	30,  // 163: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	15,  // 164: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	26,  // 165: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	27,  // 166: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	29,  // 167: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	28,  // 168: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	35,  // 169: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	32,  // 170: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	189, // 171: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 172: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	230, // 173: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	205, // 174: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	15,  // 175: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	206, // 176: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	15,  // 177: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	38,  // 178: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	207, // 179: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	39,  // 180: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
+	39,  // 181: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
+	41,  // 182: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	20,  // 183: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	208, // 184: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	209, // 185: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	210, // 186: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	44,  // 187: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	203, // 188: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	43,  // 189: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	44,  // 190: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	231, // 191: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	45,  // 192: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	29,  // 193: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	48,  // 194: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	49,  // 195: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	47,  // 196: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	15,  // 197: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	43,  // 198: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	44,  // 199: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	231, // 200: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	50,  // 201: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	29,  // 202: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	48,  // 203: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	49,  // 204: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	15,  // 205: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	166, // 206: ozone.om.GetKey.at:type_name -> ozone.om.At
+	46,  // 207: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	20,  // 208: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	211, // 209: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	232, // 210: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	233, // 211: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	15,  // 212: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 213: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	46,  // 214: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	15,  // 215: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	46,  // 216: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	15,  // 217: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	60,  // 218: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	50,  // 219: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	62,  // 220: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	225, // 221: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	15,  // 222: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	50,  // 223: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 224: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 225: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	43,  // 226: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	29,  // 227: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	48,  // 228: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	49,  // 229: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	44,  // 230: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	166, // 231: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	15,  // 232: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 233: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	50,  // 234: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	15,  // 235: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	212, // 236: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	15,  // 237: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	29,  // 238: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	15,  // 239: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	48,  // 240: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	15,  // 241: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	43,  // 242: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	29,  // 243: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	48,  // 244: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	49,  // 245: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	43,  // 246: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	20,  // 247: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	46,  // 248: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	29,  // 249: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	48,  // 250: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	49,  // 251: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	15,  // 252: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 253: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	44,  // 254: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	231, // 255: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	44,  // 256: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	231, // 257: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	15,  // 258: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	72,  // 259: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	69,  // 260: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	15,  // 261: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	45,  // 262: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	50,  // 263: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	44,  // 264: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	44,  // 265: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	15,  // 266: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	15,  // 267: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	69,  // 268: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	1,   // 269: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
+	81,  // 270: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	234, // 271: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	232, // 272: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	233, // 273: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	234, // 274: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	234, // 275: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	231, // 276: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	235, // 277: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	86,  // 278: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	233, // 279: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	235, // 280: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	85,  // 281: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	91,  // 282: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	232, // 283: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	93,  // 284: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	213, // 285: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	102, // 286: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	214, // 287: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	215, // 288: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	216, // 289: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	102, // 290: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	94,  // 291: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	96,  // 292: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	97,  // 293: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	97,  // 294: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	97,  // 295: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	97,  // 296: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	217, // 297: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	218, // 298: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	100, // 299: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	234, // 300: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	2,   // 301: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	102, // 302: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	85,  // 303: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	232, // 304: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	107, // 305: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	106, // 306: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	115, // 307: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	114, // 308: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	96,  // 309: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	236, // 310: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	112, // 311: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	3,   // 312: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	115, // 313: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	123, // 314: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	4,   // 315: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	123, // 316: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	233, // 317: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	235, // 318: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	232, // 319: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	233, // 320: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
+	233, // 321: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	142, // 322: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	234, // 323: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	143, // 324: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	148, // 325: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	5,   // 326: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	156, // 327: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	155, // 328: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	155, // 329: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	161, // 330: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	43,  // 331: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	15,  // 332: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	162, // 333: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	189, // 334: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	15,  // 335: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	169, // 336: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	170, // 337: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	15,  // 338: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	166, // 339: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	166, // 340: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	174, // 341: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	173, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	173, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	175, // 344: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	46,  // 345: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	225, // 346: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	15,  // 347: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 348: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	225, // 349: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	15,  // 350: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	15,  // 351: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	166, // 352: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	15,  // 353: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 354: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 355: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 356: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	188, // 357: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	15,  // 358: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 359: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	166, // 360: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	192, // 361: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	46,  // 362: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	46,  // 363: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	15,  // 364: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	166, // 365: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	16,  // 366: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	194, // 367: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	194, // 368: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	15,  // 369: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	189, // 370: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	20,  // 371: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	237, // 372: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	54,  // 373: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	101, // 374: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	97,  // 375: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	238, // 376: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	238, // 377: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	7,   // 378: ozone.om.operation:type_name -> ozone.om.Operation
+	379, // [379:379] is the sub-list for method output_type
+	379, // [379:379] is the sub-list for method input_type
+	378, // [378:379] is the sub-list for extension type_name
+	376, // [376:378] is the sub-list for extension extendee
+	0,   // [0:376] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21191,6 +21211,7 @@ func file_ompb_om_proto_init() {
 		(*Request_GetBackup)(nil),
 		(*Request_GetBackupState)(nil),
 		(*Request_ResumeAfterRestore)(nil),
+		(*Request_ExpectBackup)(nil),
 		(*Request_PlanUndo)(nil),
 		(*Request_ListAccidents)(nil),
 		(*Request_RestoreKeys)(nil),

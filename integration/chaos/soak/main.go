@@ -78,6 +78,8 @@ func trials() []trial {
 			args: chaos("TestEncodingChaos", "-chaos.duration=1h"), say: `operations|faults  |stored|violations`},
 		{name: "chaos", what: "an hour of all faults together", want: "0 violations",
 			args: chaos("TestChaos", "-chaos.duration=1h"), say: `operations|faults  |stored|violations`},
+		{name: "outage", what: "the target of a replication is gone for a simulated day", want: "catches up",
+			args: []string{"-run", "^TestTargetIsGoneForLong$", "./integration/sim", "-sim.outage=24h"}, say: `--- FAIL`},
 		{name: "sim", what: "a simulated week of all faults", want: "0 violations",
 			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=1008"}, say: `--- FAIL`},
 	}

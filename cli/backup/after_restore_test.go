@@ -1,0 +1,34 @@
+package backup
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
+)
+
+// A change waits for a target that cannot be reached. Only a target without versions would lose something by it.
+func TestResumeSparesReplicas(t *testing.T) {
+	c, ctx := ozonetest.Start(t).Client(), t.Context()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"versions", "objects"} {
+		ref := client.S3Bucket(name)
+		check(c.CreateBucket(ctx, client.CreateBucketOptions{Volume: "s3v", Bucket: name, S3: true}))
+		check(c.SetBucket(ctx, ref, client.BucketChange{Versioning: "Enabled"}, ""))
+		target, err := c.SetTarget(ctx, ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: "copy",
+			Region: "us-east-1", AccessKey: "any", Secret: "any", Versions: name == "versions"})
+		check(nil, err)
+		check(nil, replication.AddRule(ctx, c, target, replication.RuleOptions{}))
+		check(c.PutObject(ctx, client.KeyRef{BucketRef: ref, Key: "k"}, strings.NewReader("old"), client.PutOptions{}))
+		if err := spareReplicas(ctx, c); (err != nil) != (name == "objects") {
+			t.Errorf("with a target that keeps %s: %v", name, err)
+		}
+	}
+}
