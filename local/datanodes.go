@@ -43,7 +43,7 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string,
 		return nil, err
 	}
 	cfg.Address = net.JoinHostPort(c.opts.Host, "0")
-	cfg.Leader, cfg.Nodes = c.om, c.nodes
+	cfg.Leader, cfg.Nodes, cfg.RunMemory = c.om, c.nodes, cfg.RunMemory/int64(len(c.Folders()))
 	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
 	if err == nil {
 		c.nodes.byID.Store(d.ID(), namedNode{d, name})

@@ -164,6 +164,9 @@ func (c *container) stopWrites(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = true
+	for _, p := range c.pending {
+		c.freeRun(p, len(p.run))
+	}
 	if c.writeErr == nil || errors.Is(cause, errReplaced) {
 		c.writeErr = cause
 	}

@@ -68,7 +68,8 @@ type pending struct {
 	length  uint64
 	sums    []uint32
 	pieces  []format.Piece
-	lastOff uint64 // of the last chunk
+	run     []*record // see runs.go
+	lastOff uint64    // of the last chunk
 	lastLen uint32
 	lastCRC uint32
 	touched time.Time

@@ -24,6 +24,8 @@ type Options struct {
 	// MinFree is how many bytes of each disk blocks may not use, so that deletions and
 	// checkpoints always have room. It is at most a twelfth of the disk.
 	MinFree uint64
+	// RunMemory is how many bytes may wait in memory, so that concurrent blocks are stored in long runs.
+	RunMemory int64
 	// Idle is how long an uncommitted block is kept after its last write.
 	Idle time.Duration
 	// ClosingIdle is the same for a container that is closing, because unfinished blocks
@@ -101,7 +103,7 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 	}
 	s.clock.Store(1) // 0 asks Reports for everything
 	for _, d := range disks {
-		s.disks = append(s.disks, newDisk(d, opt.MinFree, len(disks), s.checkSoon,
+		s.disks = append(s.disks, newDisk(d, opt, len(disks), s.checkSoon,
 			func(err error) { s.diskFailed(d.Dir, err) }))
 	}
 	// Disks that hang while they are read.

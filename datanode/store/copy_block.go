@@ -48,7 +48,13 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 		}
 		return err
 	}
+	endTurn := func() {}
+	defer func() { endTurn() }()
 	for !last {
+		if p.length%runBytes == 0 && b.Length > copyStep {
+			endTurn()
+			endTurn = c.disk.takeTurn(ctx)
+		}
 		if err := c.disk.importStep(ctx, step); err != nil || gone {
 			c.discardPending(p)
 			return err

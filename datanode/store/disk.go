@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // Disk is a data directory on a disk.
@@ -35,6 +36,11 @@ type disk struct {
 	manifests *lru.Cache[manifestKey, format.Manifest]
 	onFail    func(error)
 	checkSoon chan<- struct{} // receives when the disks should be checked
+
+	runMemory    int64        // its share of Options.RunMemory
+	inRuns       atomic.Int64 // bytes of that in use
+	copyTurn     ticks.Mutex  // see takeTurn
+	spareRecords sync.Pool    // for runs
 
 	hung        chan struct{} // closed when the disk is known to hang
 	maintaining atomic.Bool
@@ -60,10 +66,10 @@ type disk struct {
 }
 
 // newDisk monitors the operations on d, one of several disks. onFail is called when the disk is isolated.
-func newDisk(d Disk, minFree uint64, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
+func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
 	opened := &disk{
-		Disk: d, raw: d.FS, minFree: minFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
-		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps),
+		Disk: d, raw: d.FS, minFree: opt.MinFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
+		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps), runMemory: opt.RunMemory / int64(disks),
 		hung: make(chan struct{}), ops: map[uint64]time.Time{},
 	}
 	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size

@@ -69,7 +69,7 @@ func (d *disk) readUsage(l *usageQuery) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if l.err = err; err == nil {
-		u.Free -= min(u.Free, l.reserved)
+		u.Free -= min(u.Free, l.reserved+uint64(d.inRuns.Load()))
 		d.usage, d.usageAt = u, time.Now()
 	} else {
 		d.requestCheck() // the directory may be gone

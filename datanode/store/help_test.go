@@ -49,7 +49,7 @@ func openMem(fsys vfs.FS) (*store.Set, error) { return openMemAt(fsys, time.Now)
 // openMemAt is like openMem, with a clock.
 func openMemAt(fsys vfs.FS, now func() time.Time) (*store.Set, error) {
 	opt := store.DefaultOptions()
-	opt.MinFree, opt.Now = 0, now
+	opt.MinFree, opt.Now, opt.RunMemory = 0, now, 8*unit
 	return store.Open([]store.Disk{{Dir: "/d1", FS: fsys}, {Dir: "/d2", FS: fsys}}, opt)
 }
 

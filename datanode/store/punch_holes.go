@@ -45,6 +45,7 @@ func (c *container) dropPending(p *pending) {
 		return
 	}
 	delete(c.pending, p.local)
+	c.freeRun(p, len(p.run))
 	if p.commit == nil && len(p.pieces) > 0 {
 		c.dead = append(c.dead, deadRange{pieces: p.pieces, until: c.end})
 	}

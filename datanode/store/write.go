@@ -54,6 +54,7 @@ type incoming struct {
 	truncate bool
 	length   uint64 // of the block, with commit
 	blockCRC uint32
+	waits    bool // see joinsRun
 }
 
 // parseWrite checks everything in a request that does not depend on the container.
@@ -130,10 +131,12 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	if p == nil {
 		p = &pending{local: in.local}
 	}
+	in.waits = c.joinsRun(p, in)
 	next, fresh, err := c.appendBlock(ctx, p, in)
 	if err != nil || !fresh {
 		return 0, err
 	}
+	next.touched = c.opt.Now()
 	return c.setPending(next), nil
 }
 
@@ -163,6 +166,11 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 	if err := c.waitForWindow(ctx); err != nil {
 		return nil, false, err
 	}
+	if !in.waits {
+		if err := c.writeRun(p); err != nil {
+			return nil, false, err
+		}
+	}
 	// A writer cannot take back a piece that other datanodes have committed, so its end must find room. And so must
 	// the shards of a full disk on its replacement.
 	urgent := c.name.Shard != 0 && (c.isBuilding() || (in.commit && p.length > 0))
@@ -189,6 +197,10 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 		recs = append(recs, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
 	case !repeat:
 		r := record{format.NewData(in.local, in.offset, len(in.data), in.crc, in.sums), in.data}
+		if in.waits {
+			next.run = append(next.run, c.disk.hold(r))
+			return next, true, nil
+		}
 		recs = append(recs, r)
 		next.pieces = append(next.pieces, format.Piece{Off: c.payloadOf(r), Length: uint32(len(in.data))})
 	}
@@ -206,7 +218,6 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 		return nil, false, err
 	}
 	failpoint.Hit("dn/after-write")
-	next.touched = c.opt.Now()
 	if in.commit {
 		next.commit = &commit{end: end, row: newRow(in.local, offs[len(offs)-1], whole, in.length, in.blockCRC)}
 	}

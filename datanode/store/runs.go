@@ -1,0 +1,90 @@
+package store
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+)
+
+// runBytes is how much of a block is written in one piece while other blocks are written to the same log. A hard disk
+// reads that much in five times the time of a seek.
+const runBytes = 8 << 20
+
+// A run is the chunks of a block that wait in memory. No promise is broken by this, because bytes without a commit do
+// not survive a restart anyway.
+//
+// Invariant: pending.run follows pending.pieces, and is empty before a commit or a truncation is looked at. Its bytes
+// count as used space of the disk, so that they find room. Only the holder of appendLock uses it.
+
+// joinsRun reports whether the chunk of a request should wait in the run of its block.
+func (c *container) joinsRun(p *pending, in *incoming) bool {
+	n := len(in.data)
+	if in.commit || c.disk.inRuns.Load()+int64(n) > c.disk.runMemory {
+		return false
+	}
+	for _, r := range p.run {
+		n += len(r.payload)
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, other := range c.pending {
+		if other != p && other.commit == nil {
+			return n < runBytes
+		}
+	}
+	return false
+}
+
+// hold returns a copy of r for a run.
+func (d *disk) hold(r record) *record {
+	held, ok := d.spareRecords.Get().(*record)
+	if !ok {
+		held = new(record)
+	}
+	*held = record{r.Record, append(held.payload[:0], r.payload...)}
+	d.inRuns.Add(int64(cap(held.payload)))
+	return held
+}
+
+// writeRun appends the run of a block to the log.
+func (c *container) writeRun(p *pending) error {
+	for len(p.run) > 0 {
+		r := p.run[0]
+		offs, _, err := c.append(*r)
+		if err != nil {
+			return err
+		}
+		p.pieces = append(p.pieces, format.Piece{Off: r.PayloadAt(offs[0]), Length: r.PayloadLen})
+		c.freeRun(p, 1)
+	}
+	return nil
+}
+
+// freeRun removes the first n chunks from the run of a block.
+func (c *container) freeRun(p *pending, n int) {
+	for _, r := range p.run[:n] {
+		c.disk.inRuns.Add(-int64(cap(r.payload)))
+		c.disk.spareRecords.Put(r)
+	}
+	p.run = slices.Delete(p.run, 0, n)
+}
+
+// longTurn is the time after which a copy lets the next one begin, because its source is slow or has clients.
+const longTurn = 100 * time.Millisecond
+
+// takeTurn waits until no other large block is being copied to the disk. A copy takes a turn for each runBytes, so that
+// neither this disk nor its source has to seek within them.
+func (d *disk) takeTurn(ctx context.Context) (end func()) {
+	if d.runMemory == 0 || d.copyTurn.LockContext(ctx) != nil {
+		return func() {}
+	}
+	unlock := sync.OnceFunc(d.copyTurn.Unlock)
+	late := time.AfterFunc(longTurn, unlock)
+	return func() {
+		late.Stop()
+		unlock()
+	}
+}
