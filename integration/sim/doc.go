@@ -4,7 +4,8 @@
 // goroutine is waiting (testing/synctest), so an hour with several hundred faults takes a minute or two.
 //
 // TestFaults runs the clients of the packages lin and chaos, and one that undoes deletions, while the faults of
-// faults_test.go strike one after the other. The other tests are scenarios about recoveries and restores.
+// faults_test.go strike one after the other. TestWhoMayWrite does the same to the disks of one machine. The other
+// tests are scenarios about recoveries and restores.
 //
 // # What is not simulated
 //
