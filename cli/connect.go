@@ -82,9 +82,7 @@ func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}
-	// The address of a store on several disks stands for all its oms, because the disk of the first may be lost.
-	named := s.om == "" && (host == "" || host == service)
-	if service != "" && (named || strings.HasPrefix(c.Source("ozone.om.service.ids"), runningSource)) {
+	if service != "" && s.om == "" && (host == "" || host == service) {
 		oms, err := c.OMAddresses()
 		return oms, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}

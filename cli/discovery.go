@@ -47,15 +47,12 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 		settings["ozone.admin.key.file"] = key
 	}
 	for name, value := range settings {
-		if err := c.Set(name, value, runningSource); err != nil {
+		if err := c.Set(name, value, "running store"); err != nil {
 			return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "the running store in %s", stores[chosen].Data)
 		}
 	}
 	return c, nil
 }
-
-// runningSource is the source of the settings that a running store has announced.
-const runningSource = "running store"
 
 // choices lists the flag for each store.
 func choices(stores []discovery.Store) string {

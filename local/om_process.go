@@ -85,7 +85,9 @@ func (p *omProcess) keepRunning(ctx context.Context, started chan<- error) {
 		if time.Since(began) > longestPause && wasReady.Load() {
 			failures = 0
 		}
-		failures++
+		if failures++; errors.Is(err, errTablesFull) {
+			failures = max(failures, 2) // no second try in the same place
+		}
 		exit, _ := errors.AsType[*exec.ExitError](err)
 		if exit != nil && exit.ExitCode() == exitRefused {
 			err = ozerr.New(ozerr.Unavailable, "the metadata is older than the data: %v. Mount the disks with the "+
@@ -135,7 +137,7 @@ func (p *omProcess) run(ctx context.Context, place tablesPlace, report func()) e
 	watching, stop := context.WithCancel(ctx)
 	defer context.AfterFunc(alive, stop)()
 	defer stop()
-	if err := p.watchDisk(watching, place.disk); err != nil {
+	if err := p.watchDisk(watching, place); err != nil {
 		return err
 	}
 	_ = input.Close() // tells om to stop

@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/local/disks"
+	"github.com/mini-ozone/mini-ozone/om"
 )
 
 // om's tables are a cache of the journal, in a folder whose name the labels have. New tables always get a new name,
@@ -27,7 +28,10 @@ type tablesPlace struct {
 	dir  string
 }
 
-var errNoDisk = errors.New("no disk works")
+var (
+	errNoDisk     = errors.New("no disk works")
+	errTablesFull = errors.New("the disk of its tables is full, so they move to another")
+)
 
 // choosePlace returns the place for the next om, after so many have failed in a row, the last one in last.
 func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
@@ -79,19 +83,44 @@ func (p *omProcess) checkDisk(ctx context.Context, d *disks.Disk) error {
 	})
 }
 
-// watchDisk returns an error when the disk of the tables fails or hangs, and nil when ctx ends. It judges the disk and
-// never om, which may only be slow. While om answers, it leaves the disk alone.
-func (p *omProcess) watchDisk(ctx context.Context, d *disks.Disk) error {
+// watchDisk returns an error when the disk of the tables fails, hangs or should be left, and nil when ctx ends. It
+// judges the disk and never om, which may only be slow. While om answers and has room, it leaves the disk alone.
+func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 	for range ticks.Every(ctx, watchInterval) {
-		err := d.Ended()
+		err := place.disk.Ended()
 		if err == nil && p.trouble() != nil {
-			err = p.checkDisk(ctx, d)
+			err = p.checkDisk(ctx, place.disk)
+		} else if err == nil && p.shouldMove(ctx, place) {
+			return errTablesFull
 		}
 		if err != nil && ctx.Err() == nil {
 			return fmt.Errorf("the disk of its tables is lost: %w", err)
 		}
 	}
 	return nil
+}
+
+// shouldMove reports whether om refuses new objects for lack of room, and another disk has room for twice its tables.
+// The disk that they leave then has less than that, so they do not move back. The user's folder for them is never left
+// for this reason, because its space is not known here.
+func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
+	spare := func(d *disks.Disk) int64 {
+		capacity, free := d.Space()
+		return int64(free) - int64(om.Reserve(uint64(p.c.opts.Conf.Size("mini.om.min.free.space")), capacity))
+	}
+	to, size := p.set.Roomiest(place.disk.Path), int64(0)
+	if _, stuck := p.set.Limits(); stuck != nil || to == nil || spare(place.disk) >= 0 || spare(to) <= 0 {
+		return false
+	}
+	err := p.set.Do(ctx, place.disk, func() error {
+		return filepath.Walk(place.dir, func(_ string, info os.FileInfo, err error) error {
+			if err == nil {
+				size += info.Sys().(*syscall.Stat_t).Blocks * 512
+			}
+			return err
+		})
+	})
+	return err == nil && spare(to) > 2*size
 }
 
 // dropOldTables deletes, in the background, the folders with tables that the labels do not name and no om uses.

@@ -17,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -176,6 +177,25 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	m.check()
 	m.must(os.Remove(lost))
 	m.await("disk1:ok disk2:ok disk3:ok disk4:ok")
+	m.restart(func() {})
+}
+
+// Other files fill the disk with the tables.
+func TestTablesLeaveAFullDisk(t *testing.T) {
+	m := newMachine(t, 4, func(o *Options) {
+		for _, dir := range o.DataDirs {
+			if err := os.Mkdir(dir, 0o750); err != nil {
+				t.Fatal(err)
+			}
+			testenv.MountTmpfs(t, dir, "400m")
+		}
+	})
+	full := filepath.Dir(m.tables())
+	var st syscall.Statfs_t
+	m.must(syscall.Statfs(full, &st))
+	m.must(os.WriteFile(full+"/other", make([]byte, st.Bavail*uint64(st.Bsize)-10<<20), 0o600))
+	eventually(t, "om has moved", func() bool { return filepath.Dir(m.tables()) != full && m.disks.om.trouble() == nil })
+	m.put()
 	m.restart(func() {})
 }
 

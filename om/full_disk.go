@@ -54,7 +54,10 @@ func (d *space) look(capacity, free uint64) (changed, low bool) {
 	return d.low != was, d.low
 }
 
-func (d *space) reserve() uint64 { return min(d.min, d.capacity/20) }
+// Reserve returns the free bytes below which om counts its disk as full. minDisk is Config.MinDisk.
+func Reserve(minDisk, capacity uint64) uint64 { return min(minDisk, capacity/20) }
+
+func (d *space) reserve() uint64 { return Reserve(d.min, d.capacity) }
 
 // critical reports whether half of the reserve is used up.
 func (d *space) critical() bool {

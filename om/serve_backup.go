@@ -148,6 +148,6 @@ func (s *Server) backupRoom() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	reserve := 2 * min(s.space.min, capacity/20)
+	reserve := 2 * Reserve(s.space.min, capacity)
 	return free - min(reserve, free), nil
 }

@@ -21,6 +21,8 @@ func TestRefusals(t *testing.T) {
 		"fs -cp -f /vol/bkt/file* /vol/bkt/one": "`/vol/bkt/one': No such file or directory",
 		"fs -get -f /vol/bkt/file* one":         "`one': No such file or directory",
 		"admin containerbalancer start -t NaN":  "between 0 and 100",
+		"server data":                           "does not use --om",
+		"local run --ephemeral":                 "does not use --om",
 
 		"fs -cp ofs://" + om + "/vol/bkt/file ofs://other/vol/bkt/copy": "different oms",
 	} {

@@ -77,9 +77,6 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 		"file to all folders, and keep the others in a safe place; then start again", strings.Join(paths, " "))
 }
 
-// Key returns the content of a key file, nil if the store has none.
-func (s *Set) Key(name string) []byte { return s.keys[name] }
-
 // furnish is an operation that gives a disk the ListFile and the keys. A key that differs is kept under another name,
 // because it may be a new one that the operator has not put on all disks.
 func (s *Set) furnish(d *Disk) error {

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -180,6 +183,23 @@ func TestFilesStayOnTheirDisk(t *testing.T) {
 	s.must(lock.Close(), os.Rename(s.path(1), s.path(1)+".out"), os.Rename(s.path(2), s.path(1)))
 	if files.MkdirAll(s.path(1, "after")) == nil || files.Remove(s.path(1, labelFile)) == nil {
 		t.Error("the other disk was changed")
+	}
+}
+
+// The added disk has a path that is not like the others.
+func TestAddedDiskIsFoundAtItsMountPoint(t *testing.T) {
+	for _, folder := range []string{"", "data"} {
+		t.Run(folder, func(t *testing.T) {
+			mount := t.TempDir()
+			testenv.MountTmpfs(t, mount, "16m")
+			s, added := newShelf(t, 2), filepath.Join(mount, folder)
+			if s.must(s.set.Add(t.Context(), added, true)); s.set.Status().Unnamed != nil {
+				t.Error("the status asks to name the disk")
+			}
+			s.stop()
+			s.must(os.RemoveAll(s.path(1)), os.RemoveAll(s.path(2)))
+			s.refuses("ozone admin disk recover " + added)
+		})
 	}
 }
 

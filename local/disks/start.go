@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -77,37 +75,6 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 		}
 	}
 	return s, labelled, nil
-}
-
-// findAdded looks for disks that were added to a store whose folders are all blank now. Only a label could name them,
-// so it tries the paths that look like those of the folders: /mnt/*/data for /mnt/a/data and /mnt/b/data.
-func (s *Set) findAdded(ctx context.Context) []string {
-	if slices.ContainsFunc(s.answering(), func(d *Disk) bool { return !d.blank() }) {
-		return nil
-	}
-	pattern, other := strings.Split(s.o.Paths[0], "/"), strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
-	for i := range pattern {
-		if i >= len(other) || pattern[i] != other[i] {
-			pattern[i] = "*"
-		}
-	}
-	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
-	found := each(ctx, s.o.patience, false, []*Disk{{}}, func(*Disk) (paths []string, _ error) {
-		files, _ := filepath.Glob(strings.Join(append(pattern, labelFile), "/")) // a bad pattern finds nothing
-		for _, file := range files {
-			content, _ := os.ReadFile(file)
-			if l, ok := parseLabel(content); ok && l.Generation > 0 && slices.ContainsFunc(l.Members, isNamed) {
-				paths = append(paths, filepath.Dir(file))
-			}
-		}
-		return paths, nil
-	})[0].value
-	found = slices.DeleteFunc(found, func(path string) bool { return s.at(path) != nil })
-	if len(found) > 0 {
-		s.o.Log.Warn().Strs("folders", found).
-			Msg("these disks belong to a store that had the named folders; to begin a new store, empty them too")
-	}
-	return found
 }
 
 func (s *Set) examinePaths(ctx context.Context, paths []string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 )
 
@@ -15,8 +16,8 @@ type Status struct {
 	Cramped bool  // the journal lacks a copy because no disk has room for it
 	// The journal lacks copies although enough disks work, usually because they are being made.
 	FewCopies bool
-	// Unnamed has the paths of the members that Options.Paths lack, if the named ones are so few that all may fail.
-	// A start without the label of a named disk finds the others only if their paths are alike, see findAdded.
+	// Unnamed has the paths of the members that Options.Paths lack and that findAdded may miss, if the other disks
+	// are so few that all may fail.
 	Unnamed []string
 }
 
@@ -38,7 +39,7 @@ func (s *Set) Status() Status {
 	copies := wantedCopies(len(now.Members), s.o.Parity)
 	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
 	for _, m := range now.Members {
-		if m.Added {
+		if m.Added && m.Path != m.Mount && filepath.Dir(m.Path) != m.Mount {
 			st.Unnamed = append(st.Unnamed, m.Path)
 		}
 		info := Info{Member: m, Trouble: s.whyMissing(m)}

@@ -59,7 +59,12 @@ created if necessary. If it is the only one, empty folders in it become buckets.
   MINIO_NOTIFY_WEBHOOK_ENABLE_ID=on     with ..._ENDPOINT_ID: target of bucket notifications;
                                         also NATS, KAFKA, AMQP and MQTT`,
 		Args: cobra.ArbitraryArgs,
-		RunE: func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), s, o, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("om") {
+				return cli.Usagef(noOMAddress, "--om")
+			}
+			return run(cmd.Context(), s, o, args)
+		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
@@ -78,6 +83,9 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 	c, err := s.Config()
 	if err != nil {
 		return err
+	}
+	if strings.HasPrefix(c.Source(cli.OMAddressKey), "command line") {
+		return cli.Usagef(noOMAddress, cli.OMAddressKey)
 	}
 	return daemon.Serve(ctx, "ozone", c, o.logger(c, s.Err),
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
@@ -158,6 +166,8 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 // omPort is the usual port of om. If another store on this machine is using it, om uses a free one, which the
 // command line finds.
 const omPort = 9862
+
+const noOMAddress = "ozone server does not use %s: its om listens on this machine only, where other commands find it"
 
 func startStore(ctx context.Context, o local.Options, warnings io.Writer) (*local.Cluster, error) {
 	cluster, err := local.Start(ctx, o)

@@ -231,6 +231,18 @@ func TestAddressInUse(t *testing.T) {
 	}
 }
 
+func TestAddressOfOMIsRefused(t *testing.T) {
+	s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
+	cmd := NewCommand(s)
+	cli.AddGlobalFlags(cmd, s)
+	cmd.SetArgs([]string{"-D", "ozone.om.address=0.0.0.0:1"})
+	cmd.SetOut(io.Discard)
+	cmd.SetErr(io.Discard)
+	if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), "does not use ozone.om.address") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // The console has the address of S3, unless it has one of its own or is off.
 func TestPrintStarted(t *testing.T) {
 	for _, enabled := range []string{"true", "false"} {

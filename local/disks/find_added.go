@@ -1,0 +1,65 @@
+package disks
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// findAdded looks for disks that were added to a store whose folders are all blank now. Only a label could name them,
+// so it searches the machine, see searchPatterns. The labels that it finds name the rest.
+func (s *Set) findAdded(ctx context.Context) []string {
+	if slices.ContainsFunc(s.answering(), func(d *Disk) bool { return !d.blank() }) {
+		return nil
+	}
+	var places []*Disk // any of them may hang
+	for _, pattern := range s.searchPatterns() {
+		places = append(places, Folder(pattern))
+	}
+	paths := map[string]string{} // by the id of the disk, which may be visible at several
+	for _, o := range each(ctx, s.o.patience, false, places, s.findLabels) {
+		maps.Copy(paths, o.value)
+	}
+	found := slices.DeleteFunc(slices.Sorted(maps.Values(paths)), func(path string) bool { return s.at(path) != nil })
+	if len(found) > 0 {
+		s.o.Log.Warn().Strs("folders", found).
+			Msg("these disks belong to a store that had the named folders; to begin a new store, empty them too")
+	}
+	return found
+}
+
+// searchPatterns returns where findAdded looks: at paths like those of the folders, which is /mnt/*/data for
+// /mnt/a/data and /mnt/b/data, at all mount points, and directly below these.
+func (s *Set) searchPatterns() []string {
+	like, other := strings.Split(s.o.Paths[0], "/"), strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
+	for i := range like {
+		if i >= len(other) || like[i] != other[i] {
+			like[i] = "*"
+		}
+	}
+	patterns := []string{strings.Join(like, "/")}
+	mounted, _ := os.ReadFile(mountsFile) // only Linux has it
+	for _, point := range mountPoints(string(mounted)) {
+		patterns = append(patterns, point, filepath.Join(point, "*"))
+	}
+	return patterns
+}
+
+// findLabels is an operation that returns the folders that match a pattern, and whose labels have one of Options.Paths.
+func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
+	paths := map[string]string{}
+	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
+	dirs, err := filepath.Glob(pattern.Path)
+	for _, dir := range dirs {
+		if info, err := os.Stat(filepath.Join(dir, labelFile)); err == nil && info.Size() == 2*labelBytes {
+			content, _ := os.ReadFile(filepath.Join(dir, labelFile))
+			if l, ok := parseLabel(content); ok && l.Generation > 0 && slices.ContainsFunc(l.Members, isNamed) {
+				paths[l.Disk] = dir
+			}
+		}
+	}
+	return paths, err
+}
