@@ -27,6 +27,20 @@ var tooManyConnections = []byte(
 		"\r\nConnection: close\r\n\r\n" + `<?xml version="1.0" encoding="UTF-8"?>` +
 		"\n<Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>")
 
+// maxTrailers is how many trailers a request may announce. Clients of S3 send at most a checksum and a signature.
+const maxTrailers = 16
+
+// limitTrailers ends a request with more trailers at once. While it waited for its body, net/http would keep a map of
+// them that is thirty times as large as their header (CVE-2026-78659; Go 1.26.9 has a limit of its own).
+func limitTrailers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.Trailer) > maxTrailers {
+			panic(http.ErrAbortHandler)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // net/http itself responds to requests that it cannot parse or does not support, in plain text
 // and before any handler runs. conn.Write replaces these responses with S3 XML. With TLS they
 // stay as they are.

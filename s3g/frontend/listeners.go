@@ -43,6 +43,7 @@ func Open(cfg Config, a *Admission, h http.Handler, shed func(), log zerolog.Log
 			refuse(c)
 		}
 	})
+	h = limitTrailers(h)
 	s.plain, s.tls = s.httpServer(startRequest(h)), s.httpServer(closeAfterChunks(h))
 	s.plain.ConnContext = withConn
 	s.plain.ConnState = func(c net.Conn, state http.ConnState) {

@@ -275,3 +275,27 @@ func TestHTTP2Off(t *testing.T) {
 		_ = c.Close()
 	}
 }
+
+// A request that announces many trailers is not kept while its body is awaited.
+func TestManyTrailers(t *testing.T) {
+	url := serveTLS(t, func(*frontend.Admission, http.ResponseWriter, *http.Request) {})
+	for _, http2 := range []bool{false, true} {
+		for n, served := range map[int]bool{2: true, 100: false} {
+			r, err := http.NewRequestWithContext(t.Context(), "PUT", url, io.MultiReader(strings.NewReader("x")))
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Trailer = http.Header{}
+			for i := range n {
+				r.Trailer.Set(fmt.Sprint("T", i), "x")
+			}
+			resp, err := tlsClient(t, http2).Do(r)
+			if err == nil {
+				_ = resp.Body.Close()
+			}
+			if (err == nil) != served {
+				t.Errorf("HTTP/2: %t, %d trailers: %v", http2, n, err)
+			}
+		}
+	}
+}
