@@ -253,6 +253,8 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 		}
 	case "GetObjectAttributes":
 		q.Alias = q.Action
+	case "PostObject":
+		q.NotOnMinIO = q.Caller == ""
 	}
 	q.ConditionKeys = keys
 	if o := n.Object; o != nil {
@@ -287,6 +289,8 @@ func (a *Control) MayRead(r *request.Request, on *request.Resource, action strin
 	ref := r.Folder.Key(client.KeyRef{BucketRef: r.BucketRef(), Key: o.Key})
 	if r.Op == "ListObjectVersions" { // others address the current version, which needs no right to versions
 		ref.VersionID = o.VersionID
+	} else if r.Key != "" {
+		ref = r.KeyRef()
 	}
 	q := a.question(r, on, Need{Action: action, Bucket: b, Ref: ref, Object: o})
 	var err error

@@ -90,6 +90,9 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	}
 	v.key = key
 	setObjectHeaders(h, &o)
+	if err := s.setLockHeaders(h, r, on, &o); err != nil {
+		return o, v, err
+	}
 	if r.Query.Get("versionId") == "" && r.Folder.At.IsZero() {
 		s.Buckets.SetExpiration(h, r, &o)
 	}
@@ -136,7 +139,6 @@ func setObjectHeaders(h http.Header, o *client.Object) {
 	if c := o.Meta.StorageClass; c != "" && c != request.DefaultStorageClass {
 		h["X-Amz-Storage-Class"] = []string{c}
 	}
-	setLockHeaders(h, o)
 	request.SetEncryptionHeaders(h, o.Encryption)
 	if n := len(o.Meta.Tags); n > 0 {
 		h["X-Amz-Tagging-Count"] = []string{strconv.Itoa(n)}

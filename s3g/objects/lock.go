@@ -119,13 +119,24 @@ func requireLockDigest(r *request.Request, p *client.Protection) error {
 	return nil
 }
 
-// setLockHeaders sets the response headers about the lock of o.
-func setLockHeaders(h http.Header, o *client.Object) {
+// setLockHeaders sets the response headers about the lock of o. As on AWS and MinIO, the retention and the legal hold
+// are each omitted if the caller may not read them.
+func (s *Service) setLockHeaders(h http.Header, r *request.Request, on *request.Resource, o *client.Object) error {
 	if o.Retention != nil {
-		h[request.LockModeHeader] = []string{o.Retention.Mode}
-		h[request.LockUntilHeader] = []string{o.Retention.Until.UTC().Format(request.LockTime)}
+		if may, err := s.Access.MayRead(r, on, "s3:GetObjectRetention", o.Bucket, o); err != nil {
+			return err
+		} else if may {
+			h[request.LockModeHeader] = []string{o.Retention.Mode}
+			h[request.LockUntilHeader] = []string{o.Retention.Until.UTC().Format(request.LockTime)}
+		}
 	}
-	if status := request.LegalHold(o); status != "" {
+	status := request.LegalHold(o)
+	if status == "" {
+		return nil
+	}
+	may, err := s.Access.MayRead(r, on, "s3:GetObjectLegalHold", o.Bucket, o)
+	if may {
 		h[request.LegalHoldHeader] = []string{status}
 	}
+	return err
 }

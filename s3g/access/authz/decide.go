@@ -43,9 +43,11 @@ type Question struct {
 	Alias string
 	// OrAlias is a second action that is sufficient on MinIO; "": none.
 	OrAlias string
-	ARN     string // of the resource, if it is not one of S3
-	Bucket  Bucket // empty for actions of the service
-	Key     string // "" for actions of the bucket
+	// NotOnMinIO reports whether MinIO refuses the request whatever its policies say.
+	NotOnMinIO bool
+	ARN        string // of the resource, if it is not one of S3
+	Bucket     Bucket // empty for actions of the service
+	Key        string // "" for actions of the bucket
 	// Object must be set for actions with NeedsObject, if the object exists, and for those with
 	// NeedsUpload, with the owner of the upload.
 	Object *Object

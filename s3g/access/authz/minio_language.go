@@ -60,6 +60,8 @@ func (s *statement) appliesOnMinIO(q *Question) bool {
 	switch {
 	case s.principals != nil && q.Caller != "": // a bucket policy is for anonymous callers only
 		return false
+	case s.allow && q.NotOnMinIO:
+		return false
 	case !strings.HasPrefix(q.Action, "s3:"):
 		return s.administersOnMinIO(q)
 	}

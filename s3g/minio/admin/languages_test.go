@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -163,4 +164,45 @@ func TestExportOfBucketPolicy(t *testing.T) {
 	from.must("PUT /one?policy", policyWith(`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::one/b"}`))
 	to.must("PUT "+adminPath+"import-bucket-metadata?bucket=", string(from.must("GET "+adminPath+"export-bucket-metadata?bucket=one", "")))
 	to.status(administrator, "GET /one/b", "", http.StatusForbidden)
+}
+
+// The headers show a retention and a legal hold only to those who may read them.
+func TestLocksInHeaders(t *testing.T) {
+	reader := func(name, action string) policySet {
+		return policySet{Name: name, User: policyWith(`{"Effect":"Allow","Action":["s3:GetObject","` + action + `"],"Resource":"*"}`)}
+	}
+	e, sets := newEndpoint(t), []policySet{
+		reader("plain", "s3:ListBucket"), reader("retention", "s3:GetObjectRetention"), reader("hold", "s3:GetObjectLegalHold"),
+	}
+	e.create(sets)
+	e.must("PUT /locked", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	e.must("PUT /locked/k", "x", "X-Amz-Object-Lock-Legal-Hold", "ON", "X-Amz-Object-Lock-Mode", "GOVERNANCE",
+		"X-Amz-Object-Lock-Retain-Until-Date", "2099-01-01T00:00:00Z")
+	for _, s := range sets {
+		for _, request := range []string{"GET /locked/k", "HEAD /locked/k"} {
+			response, _ := e.send(s.signer(), probe{request: request})
+			h := strings.ToLower(fmt.Sprint(response.Header))
+			if response.StatusCode != http.StatusOK || strings.Contains(h, "lock-legal-hold") != (s.Name == "hold") ||
+				strings.Contains(h, "lock-mode") != (s.Name == "retention") || strings.Contains(h, "retain-until") != (s.Name == "retention") {
+				t.Errorf("%s: %s: %d %s", s.Name, request, response.StatusCode, h)
+			}
+		}
+	}
+}
+
+// MinIO accepts only signed forms, so a bucket policy in its language does not invite others.
+func TestAnonymousForm(t *testing.T) {
+	e := newEndpoint(t)
+	policy := policyWith(`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::one/*"}`)
+	post := func(want int) {
+		t.Helper()
+		e.status(s3gtest.Signer{}, "PUT /one/k", "x", http.StatusOK)
+		e.status(s3gtest.Signer{}, "POST /one", "--b\r\nContent-Disposition: form-data; name=key\r\n\r\nk\r\n"+
+			"--b\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\nx\r\n--b--\r\n", want,
+			"Content-Type", "multipart/form-data; boundary=b")
+	}
+	e.importBucketPolicy(policy)
+	post(http.StatusForbidden)
+	e.must("PUT /one?policy", policy)
+	post(http.StatusNoContent)
 }
