@@ -166,7 +166,8 @@ func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) 
 		if want, err = o.from.properties(ctx, o.name, o.key, v); err != nil {
 			return err
 		}
-		if err = o.confirmLocks(ctx, o.key, v, &want); err != nil || (!want.tagged && !have.tagged) {
+		err = cmp.Or(o.confirmLocks(ctx, o.from, o.key, v, &want), o.confirmLocks(ctx, o.to, o.key, here, &have))
+		if err != nil || (!want.tagged && !have.tagged) {
 			return err
 		}
 		return cmp.Or(o.from.readTags(ctx, o.name, o.key, v, &want), o.to.readTags(ctx, o.name, o.key, here, &have))

@@ -67,7 +67,7 @@ func (o *objectImport) liftPlaceholder(ctx context.Context, c copied) error {
 
 // addProperties adds the properties of a version to the headers of its copy.
 func (b *bucketImport) addProperties(ctx context.Context, h http.Header, c copied, p *properties) (err error) {
-	if err = b.confirmLocks(ctx, c.key, c.version, p); err == nil && p.tagged {
+	if err = b.confirmLocks(ctx, b.from, c.key, c.version, p); err == nil && p.tagged {
 		err = b.from.readTags(ctx, b.name, c.key, c.version, p)
 	}
 	if b.retains && b.versioned && p.retention.at(time.Now().Add(time.Second)).mode == "" {

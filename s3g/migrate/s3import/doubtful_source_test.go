@@ -38,10 +38,12 @@ func TestHiddenLocks(t *testing.T) {
 		return resp, err
 	})
 	s.options.Overwrite = true
-	s.differs("missing object bkt/new (version ", "unchecked object bkt/old: Forbidden: The key of the source needs")
+	s.differs("missing object bkt/new (version ", "unchecked object bkt/old: Forbidden: The key for "+s.options.From.URL+" needs")
 	if hold, err := s.to.GetObjectLegalHold(ctx, "bkt", "old", minio.GetObjectLegalHoldOptions{}); err != nil || *hold != minio.LegalHoldEnabled {
 		t.Errorf("the legal hold was lifted: %v", err)
 	}
+	s.options.From.Transport, s.options.To.Transport = nil, s.options.From.Transport
+	s.differs("unchecked object bkt/new: Forbidden: The key for "+s.options.To.URL, "unchecked object bkt/old: Forbidden")
 }
 
 // Behind a proxy that blocks its admin API, MinIO still has users, and still ignores ACLs.
@@ -63,7 +65,7 @@ func TestBlockedAdminAPI(t *testing.T) {
 		}
 		return true
 	})
-	s.differs("unchecked setting quota of bkt", "unchecked users")
+	s.differs("unchecked hidden objects", "unchecked setting quota of bkt", "unchecked users")
 	if doc, err := s3import.Setting(t.Context(), s.options.To, "bkt", "publicAccessBlock"); doc == nil {
 		t.Errorf("the bucket does not ignore public ACLs: %v", err)
 	}

@@ -20,6 +20,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -192,7 +193,12 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 			return err
 		}
 	}
-	return nil
+	ofMinIO := func(b *bucketImport) bool { return b.minioRules }
+	if im.from == nil || im.Keys != "" || !slices.ContainsFunc(prepared, ofMinIO) {
+		return nil
+	}
+	return im.found(ctx, Difference{Kind: Unchecked, Subject: "hidden objects", Reason: "while an object x exists, " +
+		"no listing of MinIO shows x/y. Copy such objects with --keys; docs/migration.md says how to find them"}, nil)
 }
 
 // reachable returns an error if one of the stores does not answer, or refuses the credentials.

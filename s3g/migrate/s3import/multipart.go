@@ -205,10 +205,12 @@ func (b *bucketImport) part(ctx context.Context, c copied, id string, number int
 	h, err = b.put(ctx, request{
 		Key: c.key, Query: url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(number)}}, Size: resp.ContentLength,
 	}, resp.Body)
+	sum := func(algorithm string) string { return h.Get(checksumPrefix + algorithm) }
 	return minio.CompletePart{
-		PartNumber: number, ETag: unquoted(h.Get("Etag")),
-		ChecksumCRC32: h.Get(checksumPrefix + "CRC32"), ChecksumCRC32C: h.Get(checksumPrefix + "CRC32C"),
-		ChecksumSHA1: h.Get(checksumPrefix + "SHA1"), ChecksumSHA256: h.Get(checksumPrefix + "SHA256"),
+		PartNumber: number, ETag: unquoted(h.Get("Etag")), ChecksumCRC32: sum("CRC32"), ChecksumCRC32C: sum("CRC32C"),
+		ChecksumSHA1: sum("SHA1"), ChecksumSHA256: sum("SHA256"), ChecksumSHA512: sum("SHA512"),
+		ChecksumMD5: sum("MD5"), ChecksumXXHash64: sum("XXHASH64"), ChecksumXXHash3: sum("XXHASH3"),
+		ChecksumXXHash128: sum("XXHASH128"),
 	}, resp.ContentLength, err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -77,7 +78,7 @@ func propertiesOf(h http.Header) properties {
 			p.fixed.Set(name, strings.Join(values, ","))
 		}
 	}
-	for _, algorithm := range []string{"CRC64NVME", "CRC32C", "CRC32", "SHA256", "SHA1"} {
+	for _, algorithm := range payload.Algorithms() {
 		if value := h.Get(checksumPrefix + algorithm); value != "" {
 			p.checksum = checksum{algorithm, value}
 		}
@@ -147,22 +148,22 @@ func (s *store) properties(ctx context.Context, bucket, key string, v version) (
 	return propertiesOf(h), orChanged(err)
 }
 
-// confirmLocks returns an error if a version of the source may have a lock that p lacks. MinIO and AWS silently omit
-// the headers of locks for a key that may not read them, and refuse only the request for the lock itself.
-func (b *bucketImport) confirmLocks(ctx context.Context, key string, v version, p *properties) error {
+// confirmLocks returns an error if a version in s may have a lock that p lacks. Stores silently omit the headers of
+// locks for a key that may not read them, and refuse only the request for the lock itself.
+func (b *bucketImport) confirmLocks(ctx context.Context, s *store, key string, v version, p *properties) error {
 	for name, shown := range map[string]bool{"retention": p.retention.mode != "", "legal-hold": p.legalHold} {
 		if shown || !b.locked {
 			continue
 		}
 		query := url.Values{name: {""}}
 		maps.Copy(query, v.query())
-		_, err := b.from.Send(ctx, request{Method: http.MethodGet, Bucket: b.name, Key: key, Query: query})
+		_, err := s.Send(ctx, request{Method: http.MethodGet, Bucket: b.name, Key: key, Query: query})
 		if s3client.Status(err) == http.StatusForbidden {
 			e := minio.ToErrorResponse(err)
-			e.Message = "The key of the source needs s3:GetObjectRetention and s3:GetObjectLegalHold."
+			e.Message = "The key for " + s.URL + " needs s3:GetObjectRetention and s3:GetObjectLegalHold."
 			return e
-		} else if s := s3client.Status(err); err != nil &&
-			s != http.StatusNotFound && s != http.StatusBadRequest { // no lock
+		} else if status := s3client.Status(err); err != nil &&
+			status != http.StatusNotFound && status != http.StatusBadRequest { // no lock
 			return err
 		}
 	}
