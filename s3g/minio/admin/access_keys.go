@@ -95,20 +95,16 @@ func addKey(c *call) (task, error) {
 }
 
 // owner returns the user of the access key in the URL, and sets the user as a parameter of IAM.
-func (c *call) owner() (*iam.Identity, string, error) {
+func (c *call) owner() (*iam.Identity, string) {
 	id := c.Query.Get("accessKey")
 	c.Name("AccessKeyId", id)
-	s, err := c.state()
-	if err != nil {
-		return nil, id, err
-	}
-	u := s.AccessKeyOwner(id)
+	u := c.state.AccessKeyOwner(id)
 	if u == nil {
 		c.Form.Set("UserName", "*")
-		return nil, id, nil
+		return nil, id
 	}
 	c.Form.Set("UserName", u.Name)
-	return u, id, nil
+	return u, id
 }
 
 // secretOf returns the secret of an active access key, "" if there is none.
@@ -126,11 +122,8 @@ func noSuchKey(id string) error {
 }
 
 // changeKey returns the task that changes or removes the access key in the URL.
-func (c *call) changeKey(change func(u *iam.Identity, n int) error) (task, error) {
-	owner, id, err := c.owner()
-	if err != nil {
-		return nil, err
-	}
+func (c *call) changeKey(change func(u *iam.Identity, n int) error) task {
+	owner, id := c.owner()
 	return func() (any, error) {
 		if owner == nil {
 			return nil, noSuchKey(id)
@@ -141,26 +134,26 @@ func (c *call) changeKey(change func(u *iam.Identity, n int) error) (task, error
 			}
 			return noSuchKey(id)
 		})
-	}, nil
+	}
 }
 
 func removeKey(c *call) (task, error) {
 	return c.changeKey(func(u *iam.Identity, n int) error {
 		u.AccessKeys = slices.Delete(u.AccessKeys, n, n+1)
 		return nil
-	})
+	}), nil
 }
 
 func updateKey(c *call) (task, error) {
 	var in keyUpdate
-	change, err := c.changeKey(in.apply)
+	change := c.changeKey(in.apply)
 	c.needs = c.needsFor(c.Form.Get("UserName"))
 	return func() (any, error) {
 		if err := c.read(true, &in); err != nil { // this is slow, and other changes of IAM would have to wait
 			return nil, err
 		}
 		return change()
-	}, err
+	}, nil
 }
 
 // keyUpdate holds the properties of an access key that change.
@@ -219,19 +212,15 @@ func shownKey(u *iam.Identity, k client.AccessKey) key {
 }
 
 func keyInfo(c *call) (task, error) {
-	owner, id, err := c.owner()
+	owner, id := c.owner()
 	return func() (any, error) {
 		if owner == nil {
 			return nil, noSuchKey(id)
 		}
-		s, err := c.state()
-		if err != nil {
-			return nil, err
-		}
 		shown := shownKey(owner, owner.AccessKeys[owner.AccessKeyIndex(id)])
-		shown.Policy = cmp.Or(shown.Policy, policyOf(s, owner))
+		shown.Policy = cmp.Or(shown.Policy, policyOf(c.state, owner))
 		return shown, nil
-	}, err
+	}, nil
 }
 
 // accessKeyInfo is keyInfo for "mc admin accesskey info", which also wants to know what kind of key it is.
@@ -261,11 +250,11 @@ func keysOf(u *iam.Identity) []key {
 func listKeys(c *call) (task, error) {
 	name := cmp.Or(c.Query.Get("user"), c.self())
 	c.Form.Set("UserName", name)
-	return c.withState(func(s *iam.State) (any, error) {
-		if c.iam.IsRoot(name) && s.Identity(iam.User, name) == nil { // has no additional keys yet
+	return func() (any, error) {
+		if c.iam.IsRoot(name) && c.state.Identity(iam.User, name) == nil { // has no additional keys yet
 			return map[string]any{"accounts": []key{}}, nil
 		}
-		u, err := c.iam.Directory().Find(c.ctx, s, iam.User, name)
+		u, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
 		if err != nil {
 			return nil, err
 		}
@@ -274,21 +263,17 @@ func listKeys(c *call) (task, error) {
 			keys[i].Expiration = cmp.Or(keys[i].Expiration, never)
 		}
 		return map[string]any{"accounts": keys}, nil
-	}), nil
+	}, nil
 }
 
 // listAllKeys returns the keys of several users. Temporary keys are not stored, so there is no list
 // of them.
 func listAllKeys(c *call) (task, error) {
-	s, err := c.state()
-	if err != nil {
-		return nil, err
-	}
 	wanted := c.Query["users"]
 	switch {
 	case len(wanted) > 0:
 	case c.Query.Get("all") == "true":
-		wanted = names(s.All(iam.User))
+		wanted = names(c.state.All(iam.User))
 		c.needs = []need{{action: "iam:ListAccessKeys", user: "*"}}
 	default:
 		wanted = []string{c.self()}
@@ -300,7 +285,7 @@ func listAllKeys(c *call) (task, error) {
 		all := map[string]any{}
 		for _, name := range wanted {
 			keys := []key{}
-			if u := s.Identity(iam.User, name); u != nil {
+			if u := c.state.Identity(iam.User, name); u != nil {
 				keys = keysOf(u)
 			}
 			all[name] = map[string]any{"serviceAccounts": keys, "stsKeys": []key{}}

@@ -23,8 +23,9 @@ type call struct {
 	Query        url.Values
 	Body         []byte
 	ctx          context.Context
-	resource     string // ARN of the bucket that the request is about, "" if it is about what the form names
-	needs        []need // added by parse
+	state        *iam.State // for operations on users, groups, policies and access keys; changes apply to the newest
+	resource     string     // ARN of the bucket that the request is about, "" if it is about what the form names
+	needs        []need     // added by parse
 }
 
 // task executes an operation and returns the document of the response, a file or a stream.
@@ -42,6 +43,11 @@ func (c *call) execute(op *operation) (any, error) {
 	}
 	if len(op.before) > 0 && !slices.ContainsFunc(op.before, possible) {
 		return nil, s3err.AccessDenied
+	}
+	if len(op.needs) == 0 || strings.HasPrefix(op.needs[0], "iam:") { // traces also work while om does not respond
+		if err := c.readState(); err != nil {
+			return nil, err
+		}
 	}
 	run, err := op.parse(c)
 	if err != nil {
@@ -95,18 +101,10 @@ func (c *call) named(parameter, ofIAM string) (string, error) {
 	return v, nil
 }
 
-// state returns the current state of IAM.
-func (c *call) state() (*iam.State, error) { return c.iam.Directory().State(c.ctx, 0) }
-
-// withState returns a task that needs the current state of IAM.
-func (c *call) withState(f func(s *iam.State) (any, error)) task {
-	return func() (any, error) {
-		s, err := c.state()
-		if err != nil {
-			return nil, err
-		}
-		return f(s)
-	}
+// readState sets c.state to the current state of IAM.
+func (c *call) readState() (err error) {
+	c.state, err = c.iam.Directory().State(c.ctx, 0)
+	return err
 }
 
 // list splits a list of names at its commas. Spaces are part of the names.

@@ -26,22 +26,22 @@ type exporter struct {
 // exportIAM returns a zip file with all users, groups, policies and access keys, including the secrets.
 func exportIAM(c *call) (task, error) {
 	c.everyone()
-	return c.withState(func(s *iam.State) (any, error) {
+	return func() (any, error) {
 		if c.Secret == "" {
 			return nil, errOpen
 		}
-		e := &exporter{call: c, State: s, IAM: api.NewIAM()}
+		e := &exporter{call: c, State: c.state, IAM: api.NewIAM()}
 		err := e.addAll()
 		if err == nil && e.omitted {
 			e.Own = api.NewIAM()
-			err = (&exporter{call: c, State: s, IAM: e.Own, own: true}).addAll()
+			err = (&exporter{call: c, State: c.state, IAM: e.Own, own: true}).addAll()
 		}
 		if err != nil {
 			return nil, err
 		}
 		zipped, err := e.Zip()
 		return file(zipped), err
-	}), nil
+	}, nil
 }
 
 func (e *exporter) addAll() error {

@@ -25,11 +25,7 @@ func (i *importer) addKey(name string, k api.Key) error {
 	details := iam.AccessKeyDetails{
 		Name: k.Name, Description: k.Description, Policy: policy, Expires: expiry(k.Expiration),
 	}
-	s, err := i.state()
-	if err != nil {
-		return err
-	}
-	owner := s.AccessKeyOwner(name)
+	owner := i.state.AccessKeyOwner(name)
 	differs, err := i.compareKey(owner, k.Parent, &wanted, details)
 	if err != nil {
 		return err

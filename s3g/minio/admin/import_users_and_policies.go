@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -80,16 +81,16 @@ func (i *importer) run() error {
 	if err := i.iam.Directory().Update(i.ctx, func(*iam.Tx) error { return nil }); err != nil {
 		return err
 	}
-	if err := eachByName(i.Policies, i.addPolicy); err != nil {
+	if err := eachByName(i, i.Policies, i.addPolicy); err != nil {
 		return err
 	}
-	if err := eachByName(i.Groups, i.addGroup); err != nil {
+	if err := eachByName(i, i.Groups, i.addGroup); err != nil {
 		return err
 	}
-	if err := eachByName(i.Users, i.addUser); err != nil {
+	if err := eachByName(i, i.Users, i.addUser); err != nil {
 		return err
 	}
-	if err := eachByName(i.Keys, i.addKey); err != nil {
+	if err := eachByName(i, i.Keys, i.addKey); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.STSPolicies)) {
@@ -106,10 +107,6 @@ func (i *importer) run() error {
 // findExtras reports the entities that the export lacks, in an order in which they can be removed. The administrator
 // and the credentials of this request are not among them.
 func (i *importer) findExtras() error {
-	s, err := i.state()
-	if err != nil {
-		return err
-	}
 	users, err := i.iam.Directory().Users(i.ctx)
 	check := func(entity, name string, wanted bool) {
 		if !wanted {
@@ -122,10 +119,10 @@ func (i *importer) findExtras() error {
 		}
 		check(api.UserEntity, u.Name, has(i.Users, u.Name) || i.iam.IsRoot(u.Name) || u.Name == i.Caller.User)
 	}
-	for _, g := range s.All(iam.Group) {
+	for _, g := range i.state.All(iam.Group) {
 		check(api.GroupEntity, g.Name, has(i.Groups, g.Name))
 	}
-	policies := s.Policies()
+	policies := i.state.Policies()
 	for _, key := range slices.Sorted(maps.Keys(policies)) {
 		p := policies[key]
 		renamed := i.policies[strings.TrimSuffix(p.Name, redefined)].arn == p.ARN()
@@ -139,13 +136,15 @@ func has[T any](entities map[string]T, name string) bool {
 	return found
 }
 
-func eachByName[T any](entities map[string]T, f func(name string, entity T) error) error {
+// eachByName calls f for each entity. Before each call, and at the end, i.state has the changes so far.
+func eachByName[T any](i *importer, entities map[string]T, f func(name string, entity T) error) error {
+	err := i.readState()
 	for _, name := range slices.Sorted(maps.Keys(entities)) {
-		if err := f(name, entities[name]); err != nil {
-			return err
+		if err == nil {
+			err = cmp.Or(f(name, entities[name]), i.readState())
 		}
 	}
-	return nil
+	return err
 }
 
 func (i *importer) unsupported(entity, name, reason string, args ...any) {
@@ -182,11 +181,7 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 const redefined = "-imported"
 
 func (i *importer) addPolicy(name string, document json.RawMessage) error {
-	s, err := i.state()
-	if err != nil {
-		return err
-	}
-	old := s.PolicyNamed(name)
+	old := i.state.PolicyNamed(name)
 	if old != nil && old.BuiltIn() && !i.attached(name) {
 		return nil
 	}
@@ -201,7 +196,7 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	p := &iam.Policy{Name: name, Path: "/"}
 	if old != nil && old.BuiltIn() && old.Document() != text && !has(i.Policies, name+redefined) {
 		p.Name += redefined
-		old = s.PolicyNamed(p.Name)
+		old = i.state.PolicyNamed(p.Name)
 	}
 	if old != nil {
 		differs, p = map[string]bool{"document": old.Document() != text}, old
@@ -254,11 +249,7 @@ func (i *importer) addGroup(name string, g api.Group) error {
 		denies = denies || i.policies[policy].denies
 	}
 	i.groups[name] = rights{denies: denies && !wanted.Disabled}
-	s, err := i.state()
-	if err != nil {
-		return err
-	}
-	old := s.Identity(iam.Group, name)
+	old := i.state.Identity(iam.Group, name)
 	ok, err := i.reconcile(api.GroupEntity, name, compareRights(old, &wanted), func() error {
 		if old == nil {
 			if err := i.iam.Directory().CreateGroup(i.ctx, name); err != nil {
@@ -303,11 +294,7 @@ func (i *importer) addUser(name string, u api.User) error {
 
 // reconcileUser gives a user its rights and its secret. secret is the one that it has now, if any.
 func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret string) error {
-	s, err := i.state()
-	if err != nil {
-		return err
-	}
-	old, err := i.iam.Directory().Find(i.ctx, s, iam.User, wanted.Name)
+	old, err := i.iam.Directory().Find(i.ctx, i.state, iam.User, wanted.Name)
 	if err != nil && !iam.HasCode(err, "NoSuchEntity") {
 		return err
 	}

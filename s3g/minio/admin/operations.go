@@ -54,7 +54,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"set-user-status": {method: "PUT", needs: needs("iam:UpdateAccessKey"), alias: "admin:EnableUser",
 			parse: setStatus(iam.User, "accessKey")},
 		"user-info": {method: "GET", needs: needs("iam:GetUser"), alias: "admin:GetUser", parse: userInfo},
-		"list-users": {method: "GET", needs: needs("iam:ListUsers"), alias: "admin:ListUsers", parse: listUsers,
+		"list-users": {method: "GET", needs: needs("iam:ListUsers"), alias: "admin:ListUsers", parse: ofAll(listUsers),
 			encrypted: true},
 
 		"update-group-members": {method: "PUT", parse: updateGroup},
@@ -62,7 +62,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"group": {
 			method: "GET", needs: needs("iam:GetGroup"), alias: "admin:GetGroup", parse: groupInfo,
 		},
-		"groups": {method: "GET", needs: needs("iam:ListGroups"), alias: "admin:ListGroups", parse: listGroups},
+		"groups": {method: "GET", needs: needs("iam:ListGroups"), alias: "admin:ListGroups", parse: ofAll(listGroups)},
 
 		"add-canned-policy": {method: "PUT", needs: needs("iam:CreatePolicy", "iam:CreatePolicyVersion"),
 			alias: "admin:CreatePolicy", parse: addPolicy},
@@ -71,7 +71,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"info-canned-policy": {method: "GET", needs: needs("iam:GetPolicyVersion"), alias: "admin:GetPolicy",
 			parse: policyInfo},
 		"list-canned-policies": {method: "GET", needs: needs("iam:ListPolicies", "iam:GetPolicyVersion"),
-			alias: "admin:ListUserPolicies", parse: listPolicies},
+			alias: "admin:ListUserPolicies", parse: ofAll(listPolicies)},
 		"set-user-or-group-policy": {method: "PUT", parse: replacePolicies},
 		"idp/builtin/policy/attach": {
 			method: "POST", before: needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"), parse: changePolicies(true),
@@ -84,7 +84,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 			encrypted: true,
 		},
 		"idp/builtin/policy-entities": {method: "GET", needs: needs("iam:ListEntitiesForPolicy"),
-			alias: "admin:ListUserPolicies", parse: policyEntities, encrypted: true},
+			alias: "admin:ListUserPolicies", parse: ofAll(policyEntities), encrypted: true},
 
 		"import-bucket-metadata": {
 			method: "PUT", needs: needs("admin:ImportBucketMetadata"), parse: ofStore(importBuckets),
@@ -137,6 +137,11 @@ var aliases = map[string]string{
 	"iam:ListAccessKeys":   "admin:ListServiceAccounts",
 	"iam:DetachUserPolicy": "admin:AttachUserOrGroupPolicy", "iam:DetachGroupPolicy": "admin:AttachUserOrGroupPolicy",
 	"iam:DeleteGroupPolicy": "admin:AttachUserOrGroupPolicy",
+}
+
+// ofAll returns the parse function of an operation that is about all users, groups or policies.
+func ofAll(run func(c *call) (any, error)) func(c *call) (task, error) {
+	return func(c *call) (task, error) { return func() (any, error) { return run(c) }, nil }
 }
 
 // ofStore returns the parse function of an operation that is about the whole store, and not about a bucket or a user.

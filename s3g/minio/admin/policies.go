@@ -29,17 +29,10 @@ func arns(s *iam.State, names []string) ([]string, error) {
 // parameter of IAM.
 func (c *call) namedPolicy() (string, error) {
 	name, err := c.named("name", "PolicyName")
-	if err != nil {
-		return "", err
-	}
-	s, err := c.state()
-	if err != nil {
-		return "", err
-	}
-	if p := s.PolicyNamed(name); p != nil {
+	if p := c.state.PolicyNamed(name); p != nil {
 		c.Form.Set("PolicyArn", p.ARN())
 	}
-	return name, nil
+	return name, err
 }
 
 func addPolicy(c *call) (task, error) {
@@ -55,11 +48,7 @@ func addPolicy(c *call) (task, error) {
 
 // policy returns the policy that the request names.
 func (c *call) policy(name string) (*iam.Policy, error) {
-	s, err := c.state()
-	if err != nil {
-		return nil, err
-	}
-	if p := s.PolicyNamed(name); p != nil {
+	if p := c.state.PolicyNamed(name); p != nil {
 		return p, nil
 	}
 	return nil, noSuchPolicy(name)
@@ -96,14 +85,12 @@ func policyInfo(c *call) (task, error) {
 	}, err
 }
 
-func listPolicies(c *call) (task, error) {
-	return c.withState(func(s *iam.State) (any, error) {
-		all := map[string]json.RawMessage{}
-		for name, p := range s.Policies() {
-			all[name], _ = authz.ForMinIO(p.Document())
-		}
-		return all, nil
-	}), nil
+func listPolicies(c *call) (any, error) {
+	all := map[string]json.RawMessage{}
+	for name, p := range c.state.Policies() {
+		all[name], _ = authz.ForMinIO(p.Document())
+	}
+	return all, nil
 }
 
 // nouns are the words for users and groups in the actions and parameters of IAM.
@@ -142,12 +129,8 @@ func (c *call) attaches(h holder, attach bool, arns []string) {
 
 // switches adds the permissions that are needed to enable or disable a group. This has the same
 // effect as attaching or detaching all of its policies.
-func (c *call) switches(group string, on bool) error {
-	s, err := c.state()
-	if err != nil {
-		return err
-	}
-	g := s.Identity(iam.Group, group)
+func (c *call) switches(group string, on bool) {
+	g := c.state.Identity(iam.Group, group)
 	if g == nil {
 		g = &iam.Identity{}
 	}
@@ -157,20 +140,15 @@ func (c *call) switches(group string, on bool) error {
 	} else if len(g.Inline) > 0 {
 		c.needs = append(c.needs, need{action: "iam:DeleteGroupPolicy"})
 	}
-	return nil
 }
 
 // replacePolicies replaces the policies of a user or group. Clients from before 2023 use it to
 // attach policies.
 func replacePolicies(c *call) (task, error) {
 	h := c.holder(c.Query.Get("userOrGroup"), c.Query.Get("isGroup") == "true")
-	s, err := c.state()
-	if err != nil {
-		return nil, err
-	}
-	attached, missing := arns(s, list(c.Query.Get("policyName")))
+	attached, missing := arns(c.state, list(c.Query.Get("policyName")))
 	c.attaches(h, true, attached)
-	if old := s.Identity(h.kind, h.name); old != nil {
+	if old := c.state.Identity(h.kind, h.name); old != nil {
 		c.attaches(h, false, old.Attached)
 	}
 	return func() (any, error) {
@@ -196,11 +174,7 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 			return nil, s3err.InvalidRequest.With("Expected either a user or a group.")
 		}
 		h := c.holder(in.User+in.Group, in.Group != "")
-		s, err := c.state()
-		if err != nil {
-			return nil, err
-		}
-		wanted, missing := arns(s, in.Policies)
+		wanted, missing := arns(c.state, in.Policies)
 		c.attaches(h, attach, wanted)
 		return func() (any, error) {
 			if missing != nil {
@@ -233,30 +207,28 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 
 // policyEntities returns the policies of the users and groups in the URL, and the users and groups
 // that have the policies in the URL. Without parameters it returns all.
-func policyEntities(c *call) (task, error) {
-	return c.withState(func(s *iam.State) (any, error) {
-		all := len(c.Query["user"])+len(c.Query["group"])+len(c.Query["policy"]) == 0
-		result := api.PolicyEntities{Timestamp: time.Now().UTC()}
-		for _, u := range s.All(iam.User) {
-			held := policiesOf(s, u)
-			if (all && len(held) > 0) || slices.Contains(c.Query["user"], u.Name) {
-				result.UserMappings = append(result.UserMappings,
-					api.UserPolicies{User: u.Name, Policies: held, MemberOf: ofGroups(s, u.Groups)})
-			}
+func policyEntities(c *call) (any, error) {
+	all := len(c.Query["user"])+len(c.Query["group"])+len(c.Query["policy"]) == 0
+	result := api.PolicyEntities{Timestamp: time.Now().UTC()}
+	for _, u := range c.state.All(iam.User) {
+		held := policiesOf(c.state, u)
+		if (all && len(held) > 0) || slices.Contains(c.Query["user"], u.Name) {
+			result.UserMappings = append(result.UserMappings,
+				api.UserPolicies{User: u.Name, Policies: held, MemberOf: ofGroups(c.state, u.Groups)})
 		}
-		for _, g := range ofGroups(s, names(s.All(iam.Group))) {
-			if (all && len(g.Policies) > 0) || slices.Contains(c.Query["group"], g.Group) {
-				result.GroupMappings = append(result.GroupMappings, g)
-			}
+	}
+	for _, g := range ofGroups(c.state, names(c.state.All(iam.Group))) {
+		if (all && len(g.Policies) > 0) || slices.Contains(c.Query["group"], g.Group) {
+			result.GroupMappings = append(result.GroupMappings, g)
 		}
-		for _, name := range slices.Sorted(maps.Keys(s.Policies())) {
-			h := api.PolicyHolders{Policy: name, Users: holders(s, iam.User, name), Groups: holders(s, iam.Group, name)}
-			if (all && len(h.Users)+len(h.Groups) > 0) || slices.Contains(c.Query["policy"], name) {
-				result.PolicyMappings = append(result.PolicyMappings, h)
-			}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.state.Policies())) {
+		h := api.PolicyHolders{Policy: name, Users: c.holders(iam.User, name), Groups: c.holders(iam.Group, name)}
+		if (all && len(h.Users)+len(h.Groups) > 0) || slices.Contains(c.Query["policy"], name) {
+			result.PolicyMappings = append(result.PolicyMappings, h)
 		}
-		return result, nil
-	}), nil
+	}
+	return result, nil
 }
 
 // ofGroups returns the policies of groups.
@@ -271,9 +243,9 @@ func ofGroups(s *iam.State, names []string) []api.GroupPolicies {
 }
 
 // holders returns the names of the users or groups that have a policy.
-func holders(s *iam.State, kind iam.Kind, policy string) []string {
-	return names(slices.DeleteFunc(s.All(kind),
-		func(i *iam.Identity) bool { return !slices.Contains(policiesOf(s, i), policy) }))
+func (c *call) holders(kind iam.Kind, policy string) []string {
+	return names(slices.DeleteFunc(c.state.All(kind),
+		func(i *iam.Identity) bool { return !slices.Contains(policiesOf(c.state, i), policy) }))
 }
 
 // policyOf returns a policy with the statements of all policies of a user, also of those of its groups.

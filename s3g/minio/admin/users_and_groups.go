@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -99,9 +98,8 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 			return nil, s3err.Argument("status", to, "The status must be enabled or disabled.")
 		}
 		if kind == iam.Group {
-			if err := errors.Join(c.switches(name, true), c.switches(name, false)); err != nil {
-				return nil, err
-			}
+			c.switches(name, true)
+			c.switches(name, false)
 			for i := range c.needs {
 				c.needs[i].alias = "admin:EnableGroup"
 			}
@@ -129,24 +127,22 @@ func shownUser(s *iam.State, u *iam.Identity) user {
 
 func userInfo(c *call) (task, error) {
 	name, err := c.named("accessKey", "UserName")
-	return c.withState(func(s *iam.State) (any, error) {
-		u, err := c.iam.Directory().Find(c.ctx, s, iam.User, name)
+	return func() (any, error) {
+		u, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
 		if err != nil {
 			return nil, err
 		}
-		return shownUser(s, u), nil
-	}), err
+		return shownUser(c.state, u), nil
+	}, err
 }
 
-func listUsers(c *call) (task, error) {
-	return c.withState(func(s *iam.State) (any, error) {
-		users, err := c.iam.Directory().Users(c.ctx)
-		all := map[string]user{}
-		for _, u := range users {
-			all[u.Name] = shownUser(s, u)
-		}
-		return all, err
-	}), nil
+func listUsers(c *call) (any, error) {
+	users, err := c.iam.Directory().Users(c.ctx)
+	all := map[string]user{}
+	for _, u := range users {
+		all[u.Name] = shownUser(c.state, u)
+	}
+	return all, err
 }
 
 // updateGroup adds users to a group, which it creates if necessary, or removes them. Without users
@@ -169,29 +165,23 @@ func updateGroup(c *call) (task, error) {
 		c.needs = []need{{action: "iam:RemoveUserFromGroup"}}
 	default:
 		c.needs = []need{{action: "iam:DeleteGroup"}}
-		if err := c.switches(in.Group, false); err != nil {
-			return nil, err
-		}
+		c.switches(in.Group, false)
 	}
 	return func() (any, error) {
 		dir := c.iam.Directory()
 		if in.IsRemove && len(in.Members) == 0 {
 			return nil, dir.DeleteGroup(c.ctx, in.Group)
 		}
-		s, err := c.state()
-		if err != nil {
-			return nil, err
-		}
-		if in.IsRemove && s.Identity(iam.Group, in.Group) == nil {
+		if in.IsRemove && c.state.Identity(iam.Group, in.Group) == nil {
 			return nil, errNoGroup
 		}
 		for _, name := range in.Members { // all or none
-			if _, err := dir.Find(c.ctx, s, iam.User, name); err != nil {
+			if _, err := dir.Find(c.ctx, c.state, iam.User, name); err != nil {
 				c.Form.Del("GroupName")
 				return nil, err
 			}
 		}
-		if s.Identity(iam.Group, in.Group) == nil {
+		if c.state.Identity(iam.Group, in.Group) == nil {
 			if err := dir.CreateGroup(c.ctx, in.Group); err != nil {
 				return nil, err
 			}
@@ -217,23 +207,19 @@ var errNoGroup = &s3err.Error{Code: "XMinioAdminNoSuchGroup", Message: "The spec
 
 func groupInfo(c *call) (task, error) {
 	name, err := c.named("group", "GroupName")
-	return c.withState(func(s *iam.State) (any, error) {
-		g := s.Identity(iam.Group, name)
+	return func() (any, error) {
+		g := c.state.Identity(iam.Group, name)
 		if g == nil {
 			return nil, errNoGroup
 		}
 		return map[string]any{
-			"name": g.Name, "status": status(g), "members": names(s.Members(g.Name)), "policy": policyNames(s, g),
-			"updatedAt": g.Created,
+			"name": g.Name, "status": status(g), "members": names(c.state.Members(g.Name)),
+			"policy": policyNames(c.state, g), "updatedAt": g.Created,
 		}, nil
-	}), err
+	}, err
 }
 
-func listGroups(c *call) (task, error) {
-	return c.withState(func(s *iam.State) (any, error) {
-		return names(s.All(iam.Group)), nil
-	}), nil
-}
+func listGroups(c *call) (any, error) { return names(c.state.All(iam.Group)), nil }
 
 func names(list []*iam.Identity) []string {
 	all := []string{}
