@@ -27,11 +27,7 @@ func shownKey(user string, k client.AccessKey) fields {
 
 // shownDetails returns the details that a key has, for the console. AWS's clients skip these elements.
 func shownDetails(d AccessKeyDetails) fields {
-	all := fields{{"Name", d.Name}, {"Description", d.Description}, {"Policy", d.Policy}}
-	if !d.Expires.IsZero() {
-		all = append(all, field{"Expiration", d.Expires})
-	}
-	return slices.DeleteFunc(all, func(f field) bool { return f.value == "" })
+	return fields{{"Name", d.Name}, {"Description", d.Description}, {"Policy", d.Policy}, {"Expiration", d.Expires}}
 }
 
 func createAccessKey(c *call) (fields, error) {

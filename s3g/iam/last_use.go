@@ -103,12 +103,10 @@ func getAccessKeyLastUsed(c *call) (fields, error) {
 	if u == nil {
 		return nil, noSuchEntity("Access Key", c.Form.Get("AccessKeyId"))
 	}
-	use, at := fields{{"ServiceName", "N/A"}, {"Region", "N/A"}}, u.LastUsed[key]
+	at := u.LastUsed[key]
 	if newer := c.uses.pending()[key]; newer.After(at) {
 		at = newer
 	}
-	if !at.IsZero() {
-		use = append(use, field{"LastUsedDate", at})
-	}
+	use := fields{{"ServiceName", "N/A"}, {"Region", "N/A"}, {"LastUsedDate", at}}
 	return fields{{"UserName", u.Name}, {"AccessKeyLastUsed", use}}, nil
 }

@@ -3,8 +3,6 @@ package iam
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/time/rate"
 )
 
@@ -50,21 +49,14 @@ func invalidToken(format string, args ...any) error {
 
 // issuer returns the issuer that a token names. It is not verified yet.
 func issuer(token string) (string, error) {
-	parts := strings.Split(token, ".")
-	var claims struct {
-		Issuer string `json:"iss"`
+	claims := jwt.MapClaims{}
+	if len(token) <= maxWebToken {
+		_, _, _ = jwt.NewParser().ParseUnverified(token, claims) // verify finds out what else is wrong with it
 	}
-	if len(parts) != 3 || len(token) > maxWebToken {
-		return "", invalidToken("The web identity token is not a JSON web token.")
+	if iss, _ := claims.GetIssuer(); iss != "" {
+		return iss, nil
 	}
-	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err == nil {
-		err = json.Unmarshal(payload, &claims)
-	}
-	if err != nil || claims.Issuer == "" {
-		return "", invalidToken("The web identity token has no issuer.")
-	}
-	return claims.Issuer, nil
+	return "", invalidToken("The web identity token is not a JSON web token with an issuer.")
 }
 
 // verify verifies signature, audience and times of a token, and returns its claims.

@@ -2,10 +2,9 @@ package image
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
+	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/cli/minio/image/curl"
 	"github.com/mini-ozone/mini-ozone/cli/minio/mc"
 )
 
@@ -97,20 +97,7 @@ func port(args []string, variable func(string) string) string {
 
 // ready asks the server at url. Its certificate need not be valid for localhost.
 func ready(ctx context.Context, url string) bool {
-	client := &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // no secret is sent
-	}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/minio/health/ready", nil)
-	if err != nil {
-		return false
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return false
-	}
-	_ = resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
+	return curl.Main(ctx, []string{"--fail", "--insecure", url + "/minio/health/ready"}, io.Discard, io.Discard) == 0
 }
 
 // start replaces this process with the program.

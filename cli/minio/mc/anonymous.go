@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// anonymousAccess lists the words for what anonymous users may do.
-var anonymousAccess = map[string]policy.BucketPolicy{
+// AnonymousAccess lists the words for what anonymous users may do.
+var AnonymousAccess = map[string]policy.BucketPolicy{
 	"private": policy.BucketPolicyNone, "none": policy.BucketPolicyNone,
 	"download": policy.BucketPolicyReadOnly, "upload": policy.BucketPolicyWriteOnly,
 	"public": policy.BucketPolicyReadWrite,
@@ -30,7 +30,7 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 			}
 			access := "custom"
 			for _, word := range []string{"private", "download", "upload", "public"} {
-				if anonymousAccess[word] == policy.GetPolicy(p.Statements, t.bucket, t.key) {
+				if AnonymousAccess[word] == policy.GetPolicy(p.Statements, t.bucket, t.key) {
 					access = word
 				}
 			}
@@ -72,7 +72,7 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 	cmd.Aliases = []string{"policy"}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { // the oldest form: policy download ALIAS/BUCKET
-		if len(args) > 1 && anonymousAccess[args[0]] != "" {
+		if len(args) > 1 && AnonymousAccess[args[0]] != "" {
 			return s.setAnonymous(cmd.Context(), args[0], args[1:])
 		}
 		return run(cmd, args)
@@ -81,7 +81,7 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 }
 
 func (s *session) setAnonymous(ctx context.Context, word string, paths []string) error {
-	access, ok := anonymousAccess[word]
+	access, ok := AnonymousAccess[word]
 	if !ok {
 		return fmt.Errorf("%q is none of private, download, upload and public", word)
 	}

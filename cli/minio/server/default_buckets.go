@@ -11,7 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/policy"
+
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/cli/minio/mc"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
@@ -22,7 +25,7 @@ import (
 // newBucket is a bucket to create before the server accepts requests.
 type newBucket struct {
 	name   string
-	access string // of anonymous users: a key of anonymousActions
+	access string // of anonymous users: a key of mc.AnonymousAccess
 }
 
 // newBuckets returns the buckets that variables ask for, and the folders in dir unless it is "".
@@ -43,7 +46,7 @@ func defaultBuckets(list string) ([]newBucket, error) {
 		if access == "" {
 			access = "none"
 		}
-		if _, ok := anonymousActions[access]; !ok || !s3buckets.ValidName(name) {
+		if mc.AnonymousAccess[access] == "" || !s3buckets.ValidName(name) {
 			return nil, cli.Usagef(
 				"%q is not a bucket name with none, download, upload or public after an optional colon", entry)
 		}
@@ -106,51 +109,16 @@ func createAll(ctx context.Context, c *client.Client, dir string, buckets []newB
 func create(ctx context.Context, c *client.Client, b newBucket) error {
 	const owner = identity.Account
 	o := client.CreateBucketOptions{Volume: s3buckets.VolumeFor(owner), Bucket: b.name, Owner: owner, S3: true}
-	if b.access != "none" {
-		policy, err := anonymousPolicy(b.name, anonymousActions[b.access])
+	if statements := policy.SetPolicy(nil, mc.AnonymousAccess[b.access], b.name, ""); len(statements) > 0 {
+		content, err := json.Marshal(policy.BucketAccessPolicy{Version: "2012-10-17", Statements: statements})
 		if err != nil {
 			return err
 		}
-		o.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: policy}}
+		o.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: content}}
 	}
 	_, err := c.CreateBucket(client.WithCaller(ctx, owner), o)
 	if err != nil && !errors.Is(err, ozerr.BucketAlreadyExists) && !errors.Is(err, ozerr.BucketAlreadyOwned) {
 		return fmt.Errorf("create bucket %s: %w", b.name, err)
 	}
 	return nil
-}
-
-// anonymousActions lists the actions on the bucket and on its objects that each of the words of
-// "mc anonymous set" allows.
-var anonymousActions = map[string][2][]string{
-	"none": {},
-	"download": {
-		{"s3:GetBucketLocation", "s3:ListBucket"},
-		{"s3:GetObject"},
-	},
-	"upload": {
-		{"s3:GetBucketLocation", "s3:ListBucketMultipartUploads"},
-		{"s3:PutObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"},
-	},
-	"public": {
-		{"s3:GetBucketLocation", "s3:ListBucket", "s3:ListBucketMultipartUploads"},
-		{"s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"},
-	},
-}
-
-// anonymousPolicy returns the policy that allows anonymous users the actions.
-func anonymousPolicy(bucket string, actions [2][]string) ([]byte, error) {
-	type statement struct {
-		Effect, Principal string
-		Action            []string
-		Resource          string
-	}
-	arn := "arn:aws:s3:::" + bucket
-	return json.Marshal(map[string]any{
-		"Version": "2012-10-17",
-		"Statement": []statement{
-			{"Allow", "*", actions[0], arn},
-			{"Allow", "*", actions[1], arn + "/*"},
-		},
-	})
 }

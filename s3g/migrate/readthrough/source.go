@@ -3,7 +3,6 @@ package readthrough
 import (
 	"context"
 	"encoding/xml"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -13,11 +12,10 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/security/redact"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // Options describe the other store.
@@ -30,8 +28,7 @@ type Options struct {
 // Source is the other store.
 type Source struct {
 	buckets []string
-	signer  *minio.Core
-	http    *http.Client
+	store   *s3client.Client
 }
 
 // responseTimeout is how long the other store may take until it begins to respond.
@@ -39,21 +36,16 @@ const responseTimeout = 20 * time.Second
 
 // New returns the store that o describes. It does not connect yet.
 func New(o Options) (*Source, error) {
-	u, err := url.Parse(o.URL)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, errors.New("the address is not of the form http://host:port")
-	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = responseTimeout
 	transport.MaxIdleConnsPerHost = 64
 	transport.DisableCompression = true // objects with Content-Encoding: gzip stay as they are
-	core, err := minio.NewCore(u.Host, &minio.Options{
-		Creds: credentials.NewStaticV4(o.AccessKey, o.SecretKey, ""), Secure: u.Scheme == "https", Transport: transport,
-	})
+	e := s3client.Endpoint{URL: o.URL, AccessKey: o.AccessKey, SecretKey: o.SecretKey, Transport: transport}
+	store, err := s3client.New(e, minio.BucketLookupAuto, 0)
 	if err != nil {
 		return nil, err
 	}
-	return &Source{buckets: o.Buckets, signer: core, http: &http.Client{Transport: transport}}, nil
+	return &Source{buckets: o.Buckets, store: store}, nil
 }
 
 // Has reports whether the bucket is being imported.
@@ -62,24 +54,15 @@ func (s *Source) Has(bucket string) bool {
 }
 
 // Close closes the connections that are not in use.
-func (s *Source) Close() { s.http.CloseIdleConnections() }
+func (s *Source) Close() { s.store.Close() }
 
 // do sends a request without a body and returns the response, whatever its status. The caller
 // closes the body.
 func (s *Source) do(ctx context.Context, method, bucket, key string, query url.Values,
 	h http.Header) (*http.Response, error) {
-	u, err := s.signer.PresignHeader(ctx, method, bucket, key, time.Hour, query, h)
-	if err != nil {
-		return nil, err
-	}
-	r, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	r.Header = h
-	resp, err := s.http.Do(r)
-	if err != nil {
-		return nil, ozerr.Wrap(ozerr.Unavailable, redact.Error(err), "read from the source of the import")
+	resp, err := s.store.Do(ctx, s3client.Request{Method: method, Bucket: bucket, Key: key, Query: query, Header: h})
+	if resp == nil {
+		return nil, ozerr.Wrap(ozerr.Unavailable, err, "read from the source of the import")
 	}
 	return resp, nil
 }
