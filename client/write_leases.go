@@ -15,8 +15,8 @@ import (
 const (
 	firstBatch = 4 // leases fetched at first; doubles up to Config.LeaseBatch
 	// excludeTimeout bounds the request for leases without failed nodes. If om cannot grant such
-	// leases, the client accepts others.
-	excludeTimeout = time.Second
+	// leases, the client accepts others. om needs most of this time if its journal is on the disk that has failed.
+	excludeTimeout = 2 * time.Second
 )
 
 // lease is the right to write one new block.

@@ -69,11 +69,7 @@ func TestDisksHangAndLosePower(t *testing.T) {
 	if err != nil || len(tables) != 1 {
 		t.Fatal(tables, err)
 	}
-	const fiFreeze, fiThaw = 0xc0045877, 0xc0045878 // see fsfreeze(8)
-	frozen, err := os.Open(filepath.Dir(tables[0]))
-	check(t, err)
-	check(t, unix.IoctlSetInt(int(frozen.Fd()), fiFreeze, 0))
-	thaw := sync.OnceFunc(func() { check(t, errors.Join(unix.IoctlSetInt(int(frozen.Fd()), fiThaw, 0), frozen.Close())) })
+	thaw := freeze(t, filepath.Dir(tables[0]))
 	defer thaw()
 	write(thaw)
 
@@ -100,6 +96,17 @@ func TestDisksHangAndLosePower(t *testing.T) {
 		stored.verify(t, s3)
 	}
 	check(t, store.interrupt())
+}
+
+// freeze makes all writes to the file system of dir hang, until thaw is called or the test ends.
+func freeze(t *testing.T, dir string) (thaw func()) {
+	const fiFreeze, fiThaw = 0xc0045877, 0xc0045878 // see fsfreeze(8)
+	frozen, err := os.Open(dir)
+	check(t, err)
+	check(t, unix.IoctlSetInt(int(frozen.Fd()), fiFreeze, 0))
+	thaw = sync.OnceFunc(func() { check(t, errors.Join(unix.IoctlSetInt(int(frozen.Fd()), fiThaw, 0), frozen.Close())) })
+	t.Cleanup(thaw)
+	return thaw
 }
 
 // inUse reports whether a process has a file open below dir.

@@ -135,7 +135,8 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 	add(now.Stuck != nil, ompb.Problem_ERROR, "The store is read-only",
 		fmt.Sprintf("Changes would not be safe: %v.", now.Stuck),
 		"Mount the lost disks again, or make room on full ones; writing then goes on by itself. If the disks are lost "+
-			"for good, restart the server, which names the command to go on without them.")
+			"for good, stop the server and run: ozone admin disk recover "+strings.Join(
+			slices.Concat(items[client.DiskOK], going), " "))
 	add(down != nil, ompb.Problem_ERROR, "The metadata is not available",
 		fmt.Sprintf("Requests fail for now: %v.", down),
 		"Wait: om is restarted, on another disk if necessary. The log of the server has the details.")

@@ -332,6 +332,10 @@ func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	if err := m.client.CreateVolume(t.Context(), "volume", "owner"); !strings.Contains(fmt.Sprint(err), "read-only") {
 		t.Error(err)
 	}
+	status, err := m.client.Status(t.Context())
+	if want := "ozone admin disk recover " + filepath.Dir(m.tables()); !strings.Contains(fmt.Sprint(status), want) {
+		t.Errorf("the status lacks %q: %+v, %v", want, status.Problems, err)
+	}
 	for _, dir := range gone {
 		m.must(os.Remove(dir), os.Rename(dir+".out", dir))
 	}

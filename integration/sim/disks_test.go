@@ -191,7 +191,7 @@ func TestWhoMayWrite(t *testing.T) {
 	}
 }
 
-// The journal goes on within two seconds after any one disk has begun to hang, and at once after one has failed.
+// The journal goes on within 1.5 s after any one disk has begun to hang, and at once after one has failed.
 func TestPauseOfTheJournal(t *testing.T) {
 	for _, n := range []int{3, 4, 12} {
 		synctest.Test(t, func(t *testing.T) {
@@ -204,7 +204,7 @@ func TestPauseOfTheJournal(t *testing.T) {
 			for _, d := range m.set.InUse() {
 				writeWithin(0)
 				m.hang(d, 20*time.Second)
-				writeWithin(2 * time.Second)
+				writeWithin(1500 * time.Millisecond)
 				time.Sleep(time.Minute)
 				writeWithin(0)
 				d.Fail(os.ErrInvalid)

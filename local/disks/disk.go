@@ -23,7 +23,8 @@ type patience struct {
 }
 
 func defaultPatience() patience {
-	return patience{lag: 2 * time.Second, longLag: 10 * time.Second, limit: 30 * time.Second, awake: 2 * time.Minute}
+	return patience{lag: 1500 * time.Millisecond, longLag: 10 * time.Second, limit: 30 * time.Second,
+		awake: 2 * time.Minute}
 }
 
 // Disk is the owner of a folder, from the time when it is examined until its disk fails or goes away. A disk that
