@@ -87,7 +87,7 @@ type UndoOptions struct {
 	AcceptIncomplete bool
 	ShortLived       bool // also bring back lock files and temporary keys
 	// Exact also deletes the keys that were created after At, and cuts off appends. If the moment is incomplete,
-	// no key is deleted.
+	// no key is deleted, except those of By if versions were only dropped for lack of space.
 	Exact bool
 	// DeletedID is the id of a deleted bucket with the same owner, from which the missing keys get their objects.
 	DeletedID uint64
@@ -102,6 +102,7 @@ type UndoPlan struct {
 	Incomplete bool      // see UndoOptions.AcceptIncomplete
 	ShortLived KeySample // left out, see UndoOptions.ShortLived
 	Newer      KeySample // were overwritten, but stay because they were created after the moment
+	Taken      KeySample // with DeletedID: stay away, because the new bucket has other content under these keys
 }
 
 // KeySample is a number of keys, and the first of them.
@@ -162,6 +163,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		Steps: steps, Next: plan.GetNext(), Incomplete: plan.GetIncomplete(),
 		ShortLived: KeySample{plan.GetShortLived().GetCount(), plan.GetShortLived().GetFirst()},
 		Newer:      KeySample{plan.GetNewer().GetCount(), plan.GetNewer().GetFirst()},
+		Taken:      KeySample{plan.GetTaken().GetCount(), plan.GetTaken().GetFirst()},
 	}, err
 }
 
@@ -218,6 +220,7 @@ type Purged struct {
 	Objects, Bytes uint64   // dropped
 	Kept           uint64   // because snapshots show them
 	Locked         uint64   // because locked snapshots show them
+	Shared         uint64   // of the dropped ones: their bytes stay, because other objects or versions have them too
 	Forks          []string // up to 20 forks, as volume/bucket, which may have copies
 }
 
@@ -234,7 +237,7 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 		}
 		page := resp.GetDropped()
 		sum = Purged{sum.Objects + page.GetObjects(), sum.Bytes + page.GetBytes(), sum.Kept + page.GetKept(),
-			sum.Locked + page.GetLocked(), page.GetForks()}
+			sum.Locked + page.GetLocked(), sum.Shared + page.GetShared(), page.GetForks()}
 		after = page.GetNext()
 	}
 	return sum, nil

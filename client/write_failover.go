@@ -59,7 +59,9 @@ func (w *writer) place() (int, error) {
 		failure = err
 		wasted += min(time.Since(attempt), w.c.cfg.WriteTimeout+overtime)
 		if errors.Is(err, ozerr.DiskFull) && i > 0 { // om does not know it yet; then it makes room, or refuses
-			ticks.Sleep(w.ctx, fullFor/3)
+			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
+				i-- // other writers may have taken the room that om has made
+			}
 		}
 		if errors.Is(err, errLeaseClosed) {
 			closed++

@@ -3,6 +3,7 @@ package om
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -148,7 +149,8 @@ func (s *Server) watchSpace() {
 	}
 }
 
-func (s *Server) lookAtSpace() {
+// measureSpace records the free space of the disk.
+func (s *Server) measureSpace() {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
 		s.log.Warn().Err(err).Msg("space of om's disk")
@@ -161,6 +163,10 @@ func (s *Server) lookAtSpace() {
 	case changed:
 		s.log.Info().Uint64("free", free).Msg("om's disk has room again")
 	}
+}
+
+func (s *Server) lookAtSpace() {
+	s.measureSpace()
 	if _, leads := s.node.Leading(); !leads || s.member.Voters() < 2 || !s.space.handOver(time.Now()) {
 		return
 	}
@@ -176,6 +182,9 @@ func (s *Server) lookAtSpace() {
 // objects for good. Every change takes space in the log at first, so in the second half of the reserve, only those
 // of administrators that free history remain.
 func (s *Server) room(req *ompb.Request) error {
+	if req.GetRestoreKeys() != nil { // a few pages of them can use up a small reserve within a second
+		s.measureSpace()
+	}
 	if _, _, low := s.space.figures(); !low {
 		return s.roomForFork(req.GetForkBucket())
 	}
@@ -202,9 +211,13 @@ func (s *Server) room(req *ompb.Request) error {
 	return s.space.room(s.member.Voters() > 1)
 }
 
-// rescues reports whether a change saves objects after an attack, which may have filled the disk.
+// rescues reports whether a change saves objects after an attack, which may have filled the disk. The deletions of an
+// exact undo save nothing, and would copy the attacker's rows into the history.
 func rescues(req *ompb.Request) bool {
-	return req.GetRestoreKeys().GetByAdministrator() || req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
+	if undo := req.GetRestoreKeys(); undo != nil {
+		return undo.ByAdministrator && !slices.ContainsFunc(undo.Keys, (*ompb.KeyToRestore).GetDelete)
+	}
+	return req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
 }
 
 // forkRowBytes is the space that a key of a fork is expected to take, with room for badger's compactions.

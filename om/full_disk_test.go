@@ -89,7 +89,15 @@ func TestFullDiskOfOM(t *testing.T) {
 	if _, err := s.Submit(testContext(t), policy); !errors.Is(err, ozerr.DiskFull) {
 		t.Errorf("a document in the reserve: %v", err)
 	}
-	disk.free.Store(1<<29 - 1)
+	undo := func(deletes bool) error {
+		return s.room(ompb.New(&ompb.RestoreKeys{Ref: ref, ByAdministrator: true, Keys: []*ompb.KeyToRestore{{Delete: deletes}}}))
+	}
+	if undo(false) != nil || undo(true) == nil {
+		t.Errorf("in the reserve, an undo: %v; one that deletes: %v", undo(false), undo(true))
+	}
+	if disk.free.Store(1<<29 - 1); undo(false) == nil {
+		t.Error("an undo does not notice at once that it has used half of the reserve")
+	}
 	s.lookAtSpace()
 	if _, err := s.Submit(testContext(t), deletion); !errors.Is(err, ozerr.DiskFull) {
 		t.Errorf("a deletion in the second half of the reserve: %v", err)

@@ -111,4 +111,9 @@ func TestUndoAsks(t *testing.T) {
 	create()
 	ozone("undo photos", "1\nyes\n", 0, "The bucket exists again")
 	ozone("sh key cat s3v/photos/notes", "", 0, "good")
+
+	ozone("sh bucket delete -r -y s3v/photos", "", 0)
+	create()
+	ozone("sh key put s3v/photos/notes -", "encrypted", 0)
+	ozone("undo photos", "1\nyes\n", 255, "has other content there: notes", "--as photos-old")
 }

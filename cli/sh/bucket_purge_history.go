@@ -79,6 +79,10 @@ func purge(ctx context.Context, s *cli.Session, c cli.History, ref client.Bucket
 	if done.Locked > 0 {
 		fmt.Fprintf(s.Out, "Locked snapshots keep %s.\n", counted(done.Locked, "past version"))
 	}
+	if done.Shared > 0 {
+		fmt.Fprintf(s.Out, "The bytes of %s remain in copies, in other versions, or under earlier names. Delete and "+
+			"purge those too.\n", counted(done.Shared, "past version"))
+	}
 	if len(done.Forks) > 0 {
 		fmt.Fprintf(s.Out, "Forks may have copies; delete and purge those too: %s\n", strings.Join(done.Forks, " "))
 	}
@@ -106,6 +110,12 @@ func printUnpurged(ctx context.Context, s *cli.Session, c cli.Cluster, ref clien
 			fmt.Fprintln(s.Out,
 				"The bucket still has keys or versions with this prefix. To erase them, delete them and purge again.")
 		}
+	}
+	open, err := c.ListUploads(ctx, ref, client.UploadListOptions{Prefix: prefix, Limit: 1})
+	if err != nil {
+		return err
+	} else if len(open.Uploads) > 0 {
+		fmt.Fprintln(s.Out, "Unfinished multipart uploads keep their parts until they are aborted.")
 	}
 	earlier, err := c.ListDeletedBuckets(ctx, ref, "")
 	if len(earlier) > 0 {

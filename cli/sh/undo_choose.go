@@ -97,14 +97,17 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 	switch {
 	case in.deleted == nil:
 		in.Undo.Exact, in.Undo.ShortLived = u.options.Exact, u.options.ShortLived
-		if in.Undo.Exact { // a ransom note is written after the last overwrite
-			in.Undo.Until = client.Moment{}
+		if in.Undo.Exact { // a ransom note is written after the last overwrite, and maybe in another folder
+			in.Undo.Until, in.Undo.Prefix = client.Moment{}, u.options.Prefix
 		}
 		u.options = in.Undo
 		return u.confirmAndRestore(ctx)
 	case u.bucket.ID != 0:
 		fmt.Fprintln(u.s.Out, "The bucket exists again. It gets the missing objects, and keeps its present settings.")
 		u.options.At, u.options.DeletedID = in.Undo.At, in.deleted.ID
+		if in.deleted.Versioning != "" {
+			fmt.Fprintf(u.s.Out, "It gets no older versions. For those, use: %s\n", u.undeleteCommand())
+		}
 		return u.confirmAndRestore(ctx)
 	}
 	fmt.Fprintln(u.s.Out, "This brings back the bucket with its settings, and the objects that it had before that.")

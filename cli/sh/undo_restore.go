@@ -24,6 +24,7 @@ type outcome struct {
 	bytes             uint64            // that came back
 	raced, failed     uint64
 	shortLived, newer client.KeySample
+	taken             client.KeySample
 	incomplete        bool          // versions of the moment may have been dropped
 	failure           error         // of the first step that failed
 	err               error         // that has ended the undo
@@ -63,6 +64,7 @@ func (u *undo) eachPage(ctx context.Context, f func(*outcome, []client.UndoStep)
 		o.After, result.incomplete = plan.Next, plan.Incomplete
 		result.shortLived.Add(plan.ShortLived)
 		result.newer.Add(plan.Newer)
+		result.taken.Add(plan.Taken)
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
 	result.err = running.Wait()
@@ -111,13 +113,16 @@ const incompleteText = "nothing more is left: some versions of that moment may h
 
 // report prints an outcome, also that of an undo which has ended early. It returns an error unless all is undone.
 func (u *undo) report(ctx context.Context, o *outcome) error {
+	if errors.Is(o.err, ozerr.DiskFull) && u.options.Exact {
+		o.err = ozerr.Wrap(ozerr.DiskFull, o.err, "there is no room for --exact; without it, the objects come back")
+	}
 	if o.err != nil && o.changes() == 0 {
 		return o.err
 	}
 	found := o.changes()+o.raced+o.failed > 0
 	if found {
 		u.summarize(o)
-	} else if o.shortLived.Count+o.newer.Count == 0 && !o.incomplete {
+	} else if o.shortLived.Count+o.newer.Count+o.taken.Count == 0 && !o.incomplete {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if n := o.shortLived; n.Count > 0 {
@@ -127,21 +132,38 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Created after that moment and overwritten since, so only a later one helps: %s.\n",
 			sample(n))
 	}
-	if !found {
+	if n := o.taken; n.Count > 0 {
+		fmt.Fprintf(u.s.Out, "Left out, because the new bucket has other content there: %s.\n", sample(n))
+	} else if !found {
 		o.err = u.hint(ctx)
 	}
+	return u.verdict(o)
+}
+
+// verdict returns an error unless all is undone.
+func (u *undo) verdict(o *outcome) error {
 	switch {
 	case o.err != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.err), o.err, "the undo is not complete; continue it with %s",
 			u.commandLine(u.options))
 	case o.failure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", keyCount(o.failed))
-	case o.incomplete && u.options.Exact:
+	case o.taken.Count > 0 && u.command != "": // a merge asks only for the missing keys
+		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
+	case o.incomplete && u.options.Exact && u.options.By == "":
+		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. If space "+
+			"was short, add --by USER to delete those of one user", incompleteText)
+	case o.incomplete && u.options.Exact && o.undone["created"] == 0:
 		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted", incompleteText)
 	case o.incomplete:
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
 	}
 	return nil
+}
+
+func (u *undo) undeleteCommand() string {
+	return fmt.Sprintf("ozone sh bucket undelete %s --id %d --as %s-old", bucketPath(u.bucket), u.options.DeletedID,
+		u.bucket.Name)
 }
 
 func (u *undo) summarize(o *outcome) {

@@ -260,6 +260,20 @@ func TestWriterCannotEraseOtherHistories(t *testing.T) {
 	r.wantPast("if the writer goes on", 3, 1)
 }
 
+// What a writer rewrites within a second leaves no past version, but fills the disks until its blocks are deleted.
+func TestDeadBlocksDisplaceNoHistory(t *testing.T) {
+	r := newRig(t)
+	r.churn("one", 5)
+	for range 50 {
+		r.put("two", "k")
+	}
+	r.space.Capacity, r.space.Free = 5000, 0
+	r.work()
+	if b := r.read(ompb.New(&ompb.GetBucket{Ref: ref("one")})).GetBucket(); b.History.Objects != 5 {
+		t.Errorf("%d of 5 past versions are left", b.History.Objects)
+	}
+}
+
 // Ransomware replaces every object twice, until the disks are full. The originals stay for a day, and an undo finds them.
 func TestOriginalsSurviveFullDisks(t *testing.T) {
 	r := newRig(t)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 const (
@@ -50,7 +52,7 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	for _, b := range a.buckets {
 		objects, bytes = objects+b.Objects, bytes+b.Bytes
 	}
-	room := s.room()
+	room := s.roomSoon()
 	switch tooMany, tooLarge := room.excess(objects, bytes, s.coming(time.Now())); {
 	case tooLarge > 0:
 		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: tooLarge}, room.Capacity/100)
@@ -95,7 +97,7 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible 
 // dropYoung drops originals that are younger than a day, the short-lived ones first. They may be a first import that
 // ransomware is overwriting. So on the datanodes, only as many go as writes need: until a twentieth is free.
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
-	if room := s.room(); !d.rows {
+	if room := s.roomSoon(); !d.rows {
 		wanted := room.Capacity / 20
 		d.left = min(d.left, wanted-min(wanted, room.Free+s.coming(time.Now())))
 	}
@@ -159,6 +161,32 @@ func (s *Service) coming(now time.Time) (bytes uint64) {
 		bytes += f.bytes
 	}
 	return bytes
+}
+
+// maxCountedBlocks limits the rows that roomSoon reads.
+const maxCountedBlocks = 100_000
+
+// roomSoon returns the room, and counts as free what clients have just freed without a past version. Otherwise a writer
+// that rewrites one key at full speed would displace the histories of other buckets with bytes that nobody keeps.
+func (s *Service) roomSoon() Room {
+	room, since := s.room(), time.Now().Add(-s.cfg.Settle).UnixNano()
+	if room.Free >= room.Capacity/10 {
+		return room
+	}
+	var freed uint64
+	_ = s.node.View(func(tx *table.Txn) error { // after an error, the next read of the round fails too
+		rows := 0
+		for _, block := range table.Deleted.Scan(tx, nil, nil) {
+			if rows++; rows > maxCountedBlocks {
+				break
+			} else if block.DeletedNs > since {
+				freed += block.Length
+			}
+		}
+		return nil
+	})
+	room.Free += freed - min(freed, s.coming(time.Now()))
+	return room
 }
 
 // shortage says when and why past versions were last dropped before the end of their window.

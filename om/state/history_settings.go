@@ -42,6 +42,10 @@ const UndoLevel = 4
 // thinning prefers short-lived versions.
 const GuardLevel = 4
 
+// StrictLevel is the feature level from which appends have a writer and an age of their own, and S3 clients can neither
+// end a schedule of snapshots nor hide their list.
+const StrictLevel = 6
+
 // Guarded is for how long a past version stays whatever S3 clients do, if it was at least as old.
 const Guarded = 24 * time.Hour
 

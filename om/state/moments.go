@@ -61,6 +61,8 @@ func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 	switch {
 	case err != nil || c.checkExisted(b, at) != nil:
 		return 0, cmp.Or(err, c.checkExisted(b, at))
+	case at.GetIndex() > index && FeatureLevel(c.tx) >= StrictLevel: // it would be a second name for the present
+		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", at.GetIndex())
 	case !incomplete || at.GetSnapshot() != "": // a purge has erased objects in it on purpose
 		return index, nil
 	case asked != 0 && asked < c.clusterHistory().OldestNs, hasExpired(h, index):

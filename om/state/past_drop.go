@@ -4,8 +4,11 @@ import (
 	"slices"
 	"sort"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -51,7 +54,9 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 		}
 		spared := written < r.WrittenFrom || (r.MaxLifeNs > 0 && life >= r.MaxLifeNs) || (r.KeepUndone && rm.Unlisted)
 		if !enough && (rm.pinned(h) || spared) {
-			out.Kept++
+			if out.Kept++; written < r.WrittenFrom && r.MaxLifeNs == 0 && !rm.pinned(h) && !rm.Unlisted {
+				c.dropAppends(h, rm, r.WrittenFrom, out)
+			}
 		} else if enough || !c.drop(h, rm.pastVersion, out) {
 			out.Next = rm.removalRow()
 			break
@@ -66,6 +71,26 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	}
 	c.putOrForget(r.BucketId, h)
 	return droppedResponse(out), nil
+}
+
+// dropAppends cuts off what was appended to a past version from a raft index on. Only its older bytes are protected:
+// otherwise a writer could keep any number of new bytes for a day, by appending them to old objects.
+func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *ompb.Dropped) {
+	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from || FeatureLevel(c.tx) < StrictLevel {
+		return
+	}
+	whole := table.Past.Get(c.tx, rm.row())
+	v := withoutAppends(proto.CloneOf(whole), from-1)
+	if c.moved = 0; v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
+		return
+	}
+	v.Generation, v.Ordinal = whole.Generation, whole.Ordinal // it stays the same version
+	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
+	table.Past.Delete(c.tx, rm.row())
+	table.Past.Put(c.tx, c.index, rm.row(), v)
+	h.Bytes -= whole.Size - v.Size
+	out.Bytes, out.FreedBytes = out.Bytes+whole.Size-v.Size, c.freed
+	c.noteThinned(h, rm, from)
 }
 
 // lifeOf returns the writtenIndex of a past version, and its age in nanoseconds when it was removed.
@@ -108,7 +133,9 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later", b.Name)
 	}
 	snapshots := Snapshots(c.tx, b.Id)
+	var firstBlocks []*commonpb.BlockID // of the dropped versions
 	for i, p := range c.pastVersions(b, r.Prefix, r.After) {
+		blocks, dropped := table.Past.Get(c.tx, p.row()).GetBlocks(), out.Objects
 		rm := removal{p, table.Removals.Get(c.tx, p.removalRow())}
 		showing := rm.shownBy(snapshots)
 		if i < dropPage && slices.ContainsFunc(showing, c.isLocked) {
@@ -122,6 +149,14 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 			loseStates(h, p.removed.generation, rm.GetTimeNs())
 		} else if FeatureLevel(c.tx) >= GuardLevel {
 			h.PurgedIndex = max(h.PurgedIndex, p.removed.generation)
+		}
+		if out.Objects > dropped && len(blocks) > 0 && FeatureLevel(c.tx) >= StrictLevel {
+			firstBlocks = append(firstBlocks, blocks[0].Id)
+		}
+	}
+	for _, id := range firstBlocks {
+		if BlockReferenced(c.tx, id) {
+			out.Shared++
 		}
 	}
 	if out.Next == nil && FeatureLevel(c.tx) >= GuardLevel {

@@ -41,8 +41,10 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index u
 	for rm := range c.allRemovals(bucket, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())
 		original := min(rm.CurrentSince, writtenIndex(v)) < index && index <= rm.removed.generation
-		if original || rm.pinned(h) || rm.Unlisted {
+		if rm.pinned(h) || rm.Unlisted || (original && v.GetGeneration() < index) {
 			bytes += v.GetSize()
+		} else if original {
+			bytes += withoutAppends(cmp.Or(table.Past.Get(tx, rm.row()), &ompb.KeyInfo{}), index-1).Size
 		}
 	}
 	return bytes

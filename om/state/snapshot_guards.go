@@ -39,6 +39,15 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, key string) error {
 		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows the past of the bucket, which cannot be changed",
 			snapshotRoot, name)
 	}
+	if h := c.history(b); (h.Snapshots > 0 || h.Schedule != nil) && FeatureLevel(c.tx) >= StrictLevel {
+		// The first object in the folder would hide the list of snapshots.
+		own, err := c.listVersions(b, &ompb.ListVersions{Prefix: snapshotRoot, Limit: 1})
+		if err == nil && len(own.GetVersions().GetVersions()) == 0 {
+			err = ozerr.New(ozerr.InvalidRequest, "%s shows the snapshots of the bucket, and takes no objects",
+				snapshotRoot)
+		}
+		return err
+	}
 	return nil
 }
 
@@ -99,7 +108,8 @@ func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
 			taken++
 		}
 	}
-	return n > 0 && n != old && n < max(old, taken)
+	ends := n == 0 && old > 0 && FeatureLevel(c.tx) >= StrictLevel
+	return ends || (n > 0 && n != old && n < max(old, taken))
 }
 
 // keepTags gives the snapshots that show v a copy of their own, before its tags change. It is a past version that ends

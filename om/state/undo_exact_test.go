@@ -276,3 +276,81 @@ func TestUndoIntoANewBucket(t *testing.T) {
 		}
 	}
 }
+
+// An attacker deletes a young object, and fills the store until that is dropped.
+func TestExactUndoAfterThinning(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "old", 1)
+	young := m.index + 1
+	m.put("bkt", "young", 2)
+	at := m.thisState()
+	m.must(by("mallory", remove("bkt", "old", "young")))
+	m.must(by("mallory", commit("bkt", "junk", nil, block(3, 3))))
+	m.must(by("bob", commit("bkt", "work", nil, block(4, 4))))
+	m.thin("bkt", young)
+	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true, Exact: true}
+	m.undo(r)
+	m.wantKeys("bkt", nil, "junk 3", "old 1", "work 4")
+	r.By = "mallory"
+	m.undo(r)
+	m.wantKeys("bkt", nil, "old 1", "work 4")
+}
+
+// thin drops the past versions that were written from a raft index on.
+func (m *machine) thin(bucket string, from uint64) *ompb.Dropped {
+	id := m.must(ompb.New(&ompb.GetBucket{Ref: ref(bucket)})).GetBucket().GetId()
+	return m.must(ompb.New(&ompb.ExpireHistory{BucketId: id, ToIndex: present, WrittenFrom: from})).GetDropped()
+}
+
+// Bytes that are appended to an old object are young.
+func TestThinningCutsOffAppends(t *testing.T) {
+	m := undoMachine(t)
+	m.must(appendAt("bkt", "k", 0, block(1, 1)))
+	m.must(appendAt("bkt", "k", 1, block(2, 20)))
+	at, young := m.thisState(), m.index+1
+	m.must(appendAt("bkt", "k", 21, block(3, 300)))
+	m.must(remove("bkt", "k"))
+	for _, want := range []uint64{300, 0} {
+		if dropped := m.thin("bkt", young); dropped.FreedBytes != want || dropped.Objects != 0 {
+			t.Errorf("%v, want %d bytes", dropped, want)
+		}
+	}
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
+	m.wantKeys("bkt", nil, "k 21")
+	at = m.thisState()
+	m.must(by("mallory", appendAt("bkt", "k", 21, block(4, 4000))))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+	m.wantKeys("bkt", nil, "k 21")
+}
+
+// People undo the accidents in the list from the top.
+func TestUndoOfOneAccidentAfterTheOther(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "k", 1)
+	good := m.thisState()
+	m.must(by("mallory", commit("bkt", "k", nil, block(2, 2))))
+	encrypted := m.thisState()
+	m.must(by("mallory", remove("bkt", "k")))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: encrypted, Until: m.thisState(), By: "mallory"})
+	m.wantKeys("bkt", nil, "k 2")
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: good, Until: encrypted, By: "mallory"})
+	m.wantKeys("bkt", nil, "k 1")
+}
+
+func TestPurgeCountsWhatRemains(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "4711/alone", 1)
+	m.put("bkt", "tmp", 2)
+	m.must(ompb.New(&ompb.RenameKey{Ref: ref("bkt"), Key: "tmp", To: "4711/renamed"}))
+	m.must(remove("bkt", "4711/alone", "4711/renamed"))
+	if dropped := m.must(purge("bkt", "4711/", false)).GetDropped(); dropped.Objects != 2 || dropped.Shared != 1 {
+		t.Error(dropped)
+	}
+}
+
+func TestFutureIndexIsRefused(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "k", 1)
+	m.wants(ompb.New(&ompb.GetKey{Ref: ref("bkt"), Key: "k", At: &ompb.At{Point: &ompb.At_Index{Index: 1 << 40}}}),
+		ozerr.InvalidRequest)
+}

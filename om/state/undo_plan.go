@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -33,6 +34,7 @@ type undoPlanner struct {
 	refill  bool        // only missing keys get a version; see refills
 	last    bool        // it is the one that they had last
 	from    pastVersion // the page begins with its step; with position 0, with all steps of its key
+	deletes bool        // an exact undo deletes the keys that seem to be newer than the moment
 	limit   int
 	plan    *ompb.UndoPlan
 }
@@ -41,7 +43,7 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 	u := &undoPlanner{
 		c: c, r: r, bucket: b, source: b, until: present, began: c.newestIndex(), limit: page(r.Limit),
 		refill: !r.Exact && (r.DeletedId != 0 || c.refills(b, r.At)),
-		plan:   &ompb.UndoPlan{ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}},
+		plan:   &ompb.UndoPlan{ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{}},
 	}
 	if err := u.resolve(); err != nil {
 		return nil, err
@@ -79,9 +81,12 @@ func (u *undoPlanner) resolve() (err error) {
 		err = c.checkExisted(u.source, r.At)
 	}
 	h := c.history(u.source)
-	if r.Exact && r.At.GetSnapshot() == "" && u.at < h.PurgedIndex { // a purged key would seem to be a new one
-		u.plan.Incomplete = true
-	}
+	purged := r.At.GetSnapshot() == "" && u.at < h.PurgedIndex // a purged key would seem to be a new one
+	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged)
+	// An attacker who fills the store has young versions dropped. That must not keep his own keys from being deleted.
+	onlyThinned := isThinned(h, u.at) && !hasExpired(h, u.at) && !purged &&
+		cmp.Or(r.At.GetTimeNs(), math.MaxInt64) >= c.clusterHistory().GetOldestNs()
+	u.deletes = !u.plan.Incomplete || (onlyThinned && r.By != "" && r.Until == nil)
 	if u.existed = u.at; hasExpired(h, u.at) {
 		u.existed = h.OldestIndex
 	}
@@ -254,6 +259,10 @@ func (u *undoPlanner) pastStep(past []pastVersion, first pastRow, cur *ompb.KeyI
 	case u.r.By != "":
 		return u.usersStep(past, first, cur)
 	case u.refill && cur != nil:
+		sameContent := func(p pastVersion) bool { return u.read(p).version.Etag == cur.Etag }
+		if u.source != u.bucket && !sameContent(first.pastVersion) && !sameContent(past[len(past)-1]) {
+			addToSample(u.plan.Taken, first.key)
+		}
 		return nil
 	case existed && !u.last:
 		if first.version.Generation > u.existed {
@@ -286,7 +295,7 @@ func (u *undoPlanner) exactStep(cur *ompb.KeyInfo) *ompb.UndoStep {
 		Restore: &ompb.KeyToRestore{Key: cur.Key}, Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: writer(cur),
 	}
 	switch {
-	case currentSince(cur) > u.at && u.plan.Incomplete: // the key may have had a version that is gone
+	case currentSince(cur) > u.at && !u.deletes: // the key may have had a version that is gone
 		return nil
 	case currentSince(cur) > u.at:
 		step.Restore.Delete = true
@@ -314,7 +323,8 @@ func (u *undoPlanner) usersStep(past []pastVersion, first pastRow, cur *ompb.Key
 		if !wasCurrent(p.version, p.removed) {
 			continue
 		}
-		if found.version == nil && cur != nil && currentSince(cur) > p.removed.generation && writer(cur) != u.r.By {
+		if found.version == nil && cur != nil && currentSince(cur) > p.removed.generation && writer(cur) != u.r.By &&
+			!u.isUsersWork(cur, p.version) {
 			return nil // another user has created the key again
 		}
 		if u.removal(p).GetUser() != u.r.By {
@@ -329,6 +339,11 @@ func (u *undoPlanner) usersStep(past []pastVersion, first pastRow, cur *ompb.Key
 		return nil // the user has created the key
 	}
 	return u.step(found)
+}
+
+// isUsersWork reports whether cur is a past version that u.r.By has written, and that an earlier undo has brought back.
+func (u *undoPlanner) isUsersWork(cur, past *ompb.KeyInfo) bool {
+	return writer(past) == u.r.By && writtenIndex(cur) == writtenIndex(past) && cur.Etag == past.Etag
 }
 
 func (u *undoPlanner) step(p pastRow) *ompb.UndoStep {

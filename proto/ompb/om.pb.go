@@ -16108,6 +16108,7 @@ type UndoPlan struct {
 	Incomplete    bool                   `protobuf:"varint,340,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                  // versions of that state may have been dropped
 	ShortLived    *KeySample             `protobuf:"bytes,470,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // keys that were left out, see PlanUndo.short_lived
 	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                             // keys that stay because they were created after `at`, and that were overwritten
+	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has other content there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16173,6 +16174,13 @@ func (x *UndoPlan) GetShortLived() *KeySample {
 func (x *UndoPlan) GetNewer() *KeySample {
 	if x != nil {
 		return x.Newer
+	}
+	return nil
+}
+
+func (x *UndoPlan) GetTaken() *KeySample {
+	if x != nil {
+		return x.Taken
 	}
 	return nil
 }
@@ -16657,6 +16665,7 @@ type Dropped struct {
 	// PurgeHistory:
 	Locked        uint64   `protobuf:"varint,420,opt,name=locked,proto3" json:"locked,omitempty"` // past versions that stay because locked snapshots show them
 	Forks         []string `protobuf:"bytes,421,rep,name=forks,proto3" json:"forks,omitempty"`    // on the last page: some of the forks of the bucket and of its forks, as volume/bucket
+	Shared        uint64   `protobuf:"varint,620,opt,name=shared,proto3" json:"shared,omitempty"` // dropped versions whose bytes other objects or versions still have
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16738,6 +16747,13 @@ func (x *Dropped) GetForks() []string {
 		return x.Forks
 	}
 	return nil
+}
+
+func (x *Dropped) GetShared() uint64 {
+	if x != nil {
+		return x.Shared
+	}
+	return 0
 }
 
 // ListDeletedBuckets lists the deleted buckets that still have past versions, in order of ids. The
@@ -20242,7 +20258,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"shortLived\x12\x15\n" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
-	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xcc\x01\n" +
+	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xf8\x01\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -20251,7 +20267,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"incomplete\x125\n" +
 	"\vshort_lived\x18\xd6\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
 	"shortLived\x12*\n" +
-	"\x05newer\x18\xd7\x03 \x01(\v2\x13.ozone.om.KeySampleR\x05newer\"7\n" +
+	"\x05newer\x18\xd7\x03 \x01(\v2\x13.ozone.om.KeySampleR\x05newer\x12*\n" +
+	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\"7\n" +
 	"\tKeySample\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\tR\x05first\"\x98\x02\n" +
@@ -20293,7 +20310,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\x03 \x01(\x04R\tdeletedId\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tsnapshots\x18\x05 \x01(\bR\tsnapshots\x12\x14\n" +
-	"\x05after\x18\x06 \x01(\fR\x05after\"\xb2\x01\n" +
+	"\x05after\x18\x06 \x01(\fR\x05after\"\xcb\x01\n" +
 	"\aDropped\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1f\n" +
@@ -20302,7 +20319,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04kept\x18\x04 \x01(\x04R\x04kept\x12\x12\n" +
 	"\x04next\x18\x05 \x01(\fR\x04next\x12\x17\n" +
 	"\x06locked\x18\xa4\x03 \x01(\x04R\x06locked\x12\x15\n" +
-	"\x05forks\x18\xa5\x03 \x03(\tR\x05forks\"\x8b\x01\n" +
+	"\x05forks\x18\xa5\x03 \x03(\tR\x05forks\x12\x17\n" +
+	"\x06shared\x18\xec\x04 \x01(\x04R\x06shared\"\x8b\x01\n" +
 	"\x12ListDeletedBuckets\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x14\n" +
@@ -21076,46 +21094,47 @@ var file_ompb_om_proto_depIdxs = []int32{
 	174, // 341: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
 	173, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
 	173, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	175, // 344: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	46,  // 345: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	225, // 346: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	15,  // 347: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 348: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	225, // 349: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	15,  // 350: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	15,  // 351: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	166, // 352: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	15,  // 353: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 354: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 355: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 356: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	188, // 357: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	15,  // 358: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 359: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	166, // 360: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	192, // 361: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	46,  // 362: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	46,  // 363: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	15,  // 364: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	166, // 365: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	16,  // 366: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	194, // 367: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	194, // 368: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	15,  // 369: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	189, // 370: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	20,  // 371: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	237, // 372: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	54,  // 373: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	101, // 374: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	97,  // 375: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	238, // 376: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	238, // 377: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	7,   // 378: ozone.om.operation:type_name -> ozone.om.Operation
-	379, // [379:379] is the sub-list for method output_type
-	379, // [379:379] is the sub-list for method input_type
-	378, // [378:379] is the sub-list for extension type_name
-	376, // [376:378] is the sub-list for extension extendee
-	0,   // [0:376] is the sub-list for field type_name
+	173, // 344: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	175, // 345: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	46,  // 346: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	225, // 347: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	15,  // 348: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 349: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	225, // 350: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	15,  // 351: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	15,  // 352: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	166, // 353: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	15,  // 354: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 355: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 356: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	15,  // 357: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	188, // 358: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	15,  // 359: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 360: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	166, // 361: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	192, // 362: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	46,  // 363: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	46,  // 364: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	15,  // 365: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	166, // 366: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	16,  // 367: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	194, // 368: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	194, // 369: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	15,  // 370: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	189, // 371: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	20,  // 372: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	237, // 373: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	54,  // 374: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	101, // 375: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	97,  // 376: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	238, // 377: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	238, // 378: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	7,   // 379: ozone.om.operation:type_name -> ozone.om.Operation
+	380, // [380:380] is the sub-list for method output_type
+	380, // [380:380] is the sub-list for method input_type
+	379, // [379:380] is the sub-list for extension type_name
+	377, // [377:379] is the sub-list for extension extendee
+	0,   // [0:377] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

@@ -62,7 +62,7 @@ const tile = (title, value, unit, ...more) =>
 
 /** Returns how far the backup and the replications are. */
 function jobs({ Jobs: all }) {
-  return all && h('section', {}, h('h2', {}, 'Copies in other places'), h('div', { class: 'card' }, h('table', { class: 'list flow' },
+  return all && h('section', {}, h('h2', {}, 'Copies in other places'), h('div', { class: 'card' }, h('table', { class: 'list flow jobs' },
     h('thead', {}, h('tr', {}, h('th', {}, 'Job'), h('th', {}, 'Complete up to'), h('th', {}, 'Details'))),
     h('tbody', {}, all.map(j => h('tr', {}, h('td', { class: 'name' }, icon('server'), j.Title),
       h('td', { class: j.Late || j.Failed ? 'warn' : 'good' }, new Date(j.Complete).getFullYear() > 2000 ? time(new Date(j.Complete)) : 'Nothing yet'),
