@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -103,6 +104,19 @@ func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 		return cmp.Or(cmp.Compare(a.chain.recovery, b.chain.recovery), a.Time.Compare(b.Time), a.number-b.number)
 	})
 	return points, err
+}
+
+// Shadows returns the files that have the name of a folder of points. MinIO does not list what is in such a folder, so
+// whoever can write to the bucket can hide points in this way, even locked ones.
+func Shadows(ctx context.Context, at *place.Place) (names []string, err error) {
+	files, err := at.Latest().List(ctx, strings.TrimSuffix(pointsFolder, "/"))
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		_, isChain := parsePoint(name+"/000000-"+string(stampOf(time.Time{})), 0)
+		if isChain || name+"/" == pointsFolder {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 // Loaded is a point with the files that it consists of.

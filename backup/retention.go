@@ -22,7 +22,7 @@ const tinyPacks = 16
 // retire returns the packs that a base with these blocks leaves out: those without a needed piece, and those whose
 // pieces are better sent again from the store. That is so if a pack is tiny or a third dead, and at the latest when it
 // has had a dead piece for the time for which points are kept. So deleted data do not stay for ever. After a purge, it
-// is so for every pack in which more is dead than at the last base.
+// is so for every pack with a dead piece.
 //
 // After a failed round nothing is sent again, because the store may have lost a block that only the backup has.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
@@ -43,12 +43,11 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 	}
 	retired := map[*backuppb.Pack]bool{}
 	for _, p := range w.catalog.packs {
-		if dead := p.Size - live[p]; purged && dead > p.DeadBytes {
+		if dead := live[p] < p.Size; dead && purged {
 			p.DeadSinceNs = 1 // overdue, also if this round cannot replace it
-		} else if dead > 0 && p.DeadSinceNs == 0 {
+		} else if dead && p.DeadSinceNs == 0 {
 			p.DeadSinceNs = now.UnixNano()
 		}
-		p.DeadBytes = p.Size - live[p]
 		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
 		wasteful := 3*live[p] <= 2*p.Size || (p.Size < tinyPack && tiny >= tinyPacks)
 		retired[p] = live[p] == 0 || (!w.failed && (overdue || wasteful))

@@ -165,7 +165,7 @@ func jobStatusFrom(j *ompb.JobStatus) JobStatus {
 
 // Summary returns one line about the job.
 func (j JobStatus) Summary() string {
-	parts := []string{"nothing is complete yet"}
+	parts := []string{"nothing is known to be complete"}
 	if !j.Complete.IsZero() {
 		parts[0] = fmt.Sprintf("complete up to %s ago", time.Since(j.Complete).Round(time.Second))
 	}

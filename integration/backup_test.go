@@ -129,12 +129,19 @@ func TestFireOnOneMachine(t *testing.T) {
 	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "--incomplete")
 	offline.refuses("backup verify "+usb, "are damaged")
 	check(t, os.Rename(dir+"/packs", usb+"/packs"))
+	chains, _ := filepath.Glob(usb + "/points/*")
+	check(t, os.Rename(chains[0], dir+"/chain")) // as MinIO shows it if an object has the name of the folder
+	check(t, os.WriteFile(chains[0], nil, 0o600))
+	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "hide the points")
+	check(t, os.Remove(chains[0]))
+	check(t, os.Rename(dir+"/chain", chains[0]))
 
 	offline.run("backup restore "+usb+" "+dir+"/trial --trial", "7 versions")
 	store, admin = start("trial", "mini.backup.from="+usb)
 	p.check(store.endpoint)
 	admin.refuses("backup wait", "trial")
 	check(t, store.interrupt())
+	offline.refuses("server --address 127.0.0.1:0 "+dir+"/trial", "set MINIO_ROOT_USER")
 
 	check(t, os.MkdirAll(dir+"/new1/om/restoring", 0o700)) // as after a restore that was killed
 	for _, folders := range []string{"/new1", "/new{1...4}"} {

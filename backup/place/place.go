@@ -75,6 +75,15 @@ type Place struct {
 // String returns the address without credentials.
 func (p *Place) String() string { return p.files.String() }
 
+// Latest returns the place with all that was stored in it, whatever Options.Attacked says.
+func (p *Place) Latest() *Place {
+	b, ok := p.files.(*s3Bucket)
+	if !ok {
+		return p
+	}
+	return &Place{files: &s3Bucket{b.s3, b.bucket, b.prefix, time.Time{}}, keys: p.keys, keyFile: p.keyFile}
+}
+
 // IsIn reports whether the backup is in a store, for whose objects etag returns the ETag or "".
 func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) (bool, error) {
 	b, ok := p.files.(*s3Bucket)
@@ -223,7 +232,7 @@ type Files map[string][]int64
 // Has reports whether a file exists with this size.
 func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[name], int64(size)) }
 
-// List returns the files in and below a folder, whose name ends with a slash.
+// List returns the files in and below a folder. If its name lacks the final slash, a file with that name counts too.
 func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 	versions, err := p.files.list(ctx, folder)
 	if err != nil {

@@ -105,7 +105,7 @@ without versions they could replace or delete newer objects, so the command then
 func spareReplicas(ctx context.Context, c *client.Client) error {
 	targets, err := c.ListTargets(ctx, client.BucketRef{})
 	for _, t := range targets {
-		if t.Enabled && !t.Versions && (t.Waiting > 0 || t.Scanning) {
+		if t.Enabled && !t.Versions && t.Waiting+t.Failed > 0 {
 			return ozerr.New(ozerr.InvalidRequest, "old changes of bucket %s would replace or delete newer objects at "+
 				"%s/%s: copy those back first and add --overwrite-replicas, or remove the rule", t.Source.Bucket,
 				t.URL, t.Bucket)

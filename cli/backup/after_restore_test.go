@@ -31,4 +31,15 @@ func TestResumeSparesReplicas(t *testing.T) {
 			t.Errorf("with a target that keeps %s: %v", name, err)
 		}
 	}
+	targets, err := c.ListTargets(ctx, client.S3Bucket("objects"))
+	check(nil, err)
+	_, waiting, err := c.ListUnsent(ctx, &targets[0], false, nil)
+	check(nil, err)
+	for i := range waiting {
+		waiting[i].Error = "refused"
+	}
+	check(nil, c.FinishUnsent(ctx, &targets[0], waiting))
+	if spareReplicas(ctx, c) == nil {
+		t.Error("a failed change is sent again too")
+	}
 }

@@ -44,9 +44,10 @@ func failed(err error) error {
 	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
 }
 
-// open opens a backup and lists its points, of which it must have one.
-func open(ctx context.Context, s *cli.Session, address string,
-	attacked time.Time) (*place.Place, []backup.Point, error) {
+// open opens a backup and lists its points, of which it must have one. If some may be hidden, it fails, or warns
+// if incomplete is set.
+func open(ctx context.Context, s *cli.Session, address string, attacked time.Time,
+	incomplete bool) (*place.Place, []backup.Point, error) {
 	settings, err := s.Config()
 	if err != nil {
 		return nil, nil, err
@@ -56,6 +57,16 @@ func open(ctx context.Context, s *cli.Session, address string,
 	at, err := place.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
+	}
+	if shadows, err := backup.Shadows(ctx, at); err != nil {
+		return nil, nil, failed(err)
+	} else if len(shadows) > 0 {
+		text := fmt.Sprintf("somebody has added the object %s/%s, which makes MinIO hide the points below it; see "+
+			`"Against ransomware" in docs/backup.md`, at, shadows[0])
+		if !incomplete {
+			return nil, nil, ozerr.New(ozerr.Unavailable, `%s. "restore --incomplete" uses the other points`, text)
+		}
+		fmt.Fprintf(s.Err, "Warning: %s.\n", text)
 	}
 	points, err := backup.Points(ctx, at)
 	if err == nil && len(points) == 0 {
@@ -78,7 +89,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, points, err := open(cmd.Context(), s, args[0], time.Time{})
+			_, points, err := open(cmd.Context(), s, args[0], time.Time{}, true)
 			for first, i := 0, 0; i < len(points) && err == nil; i++ {
 				p := points[i]
 				if !all && i+1 < len(points) && timeOf(points[i+1])[:10] == timeOf(p)[:10] &&
@@ -134,7 +145,7 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 
   ozone backup verify /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, points, err := open(cmd.Context(), s, args[0], time.Time{})
+			at, points, err := open(cmd.Context(), s, args[0], time.Time{}, false)
 			if err != nil {
 				return err
 			}

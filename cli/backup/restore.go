@@ -105,7 +105,7 @@ func (r *restoring) keysDir() string {
 
 // choose returns the newest point that can be read and is not after --at.
 func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
-	at, points, err := open(ctx, r.Session, address, r.Attacked)
+	at, points, err := open(ctx, r.Session, address, r.Attacked, r.Incomplete)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -259,6 +259,7 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 			fmt.Fprintf(&b, "\nThe om creates a new admin.key for all servers. Other oms also need its secret.key.\n")
 		}
 	case base.Secure || len(r.folders) > 1:
+		b.WriteString("Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n")
 		fmt.Fprintf(&b, start, setting, address, "server "+strings.Join(folders, " "))
 	default:
 		fmt.Fprintf(&b, start, setting, address, "local run --data-dir "+folders[0])

@@ -285,7 +285,7 @@ func TestPruning(t *testing.T) {
 func TestPurgeLeavesTheBackup(t *testing.T) {
 	testenv.Slow(t)
 	testenv.WithoutRace(t)
-	const keep = 16 * time.Minute // a quarter of it takes the place of the day
+	const keep = 24 * time.Minute // a quarter of it takes the place of the day
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = keep }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		want := objects{"lasting": c.store("lasting", 2<<20)}
@@ -293,6 +293,7 @@ func TestPurgeLeavesTheBackup(t *testing.T) {
 		c.awaitBackup(2 * time.Minute)
 		first := v.files("packs/")
 		c.remove("secret")
+		time.Sleep(keep/4 + time.Minute) // a base notices the deletion before the purge
 		_, err := c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{Prefix: "secret"})
 		c.must(err)
 		time.Sleep(keep + 2*(keep/4+time.Minute))

@@ -11,7 +11,7 @@ import (
 func jobProblems(f *Facts) (all []*ompb.Problem) {
 	for _, j := range f.Jobs {
 		r := j.Report
-		title, item := r.Title+" has fallen behind", j.Job+": nothing is complete yet"
+		title, item := r.Title+" has fallen behind", j.Job+": nothing is known to be complete"
 		if r.AgeNs != nil {
 			item = fmt.Sprintf("%s: complete up to %s ago", j.Job, time.Duration(r.GetAgeNs()).Round(time.Second))
 		}

@@ -221,7 +221,6 @@ type Pack struct {
 	Runs          []*Run                 `protobuf:"bytes,3,rep,name=runs,proto3" json:"runs,omitempty"`
 	LockedUntilNs int64                  `protobuf:"varint,4,opt,name=locked_until_ns,json=lockedUntilNs,proto3" json:"locked_until_ns,omitempty"`
 	DeadSinceNs   int64                  `protobuf:"varint,5,opt,name=dead_since_ns,json=deadSinceNs,proto3" json:"dead_since_ns,omitempty"` // when a base first found a piece in it that is not needed any more
-	DeadBytes     uint64                 `protobuf:"varint,6,opt,name=dead_bytes,json=deadBytes,proto3" json:"dead_bytes,omitempty"`         // of such pieces, at the last base
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,13 +286,6 @@ func (x *Pack) GetLockedUntilNs() int64 {
 func (x *Pack) GetDeadSinceNs() int64 {
 	if x != nil {
 		return x.DeadSinceNs
-	}
-	return 0
-}
-
-func (x *Pack) GetDeadBytes() uint64 {
-	if x != nil {
-		return x.DeadBytes
 	}
 	return 0
 }
@@ -408,15 +400,13 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x0fencryption_keys\x18\t \x01(\fR\x0eencryptionKeys\x12\x1f\n" +
 	"\vverified_ns\x18\n" +
 	" \x01(\x03R\n" +
-	"verifiedNs\"\xc0\x01\n" +
+	"verifiedNs\"\xa1\x01\n" +
 	"\x04Pack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12%\n" +
 	"\x04runs\x18\x03 \x03(\v2\x11.ozone.backup.RunR\x04runs\x12&\n" +
 	"\x0flocked_until_ns\x18\x04 \x01(\x03R\rlockedUntilNs\x12\"\n" +
-	"\rdead_since_ns\x18\x05 \x01(\x03R\vdeadSinceNs\x12\x1d\n" +
-	"\n" +
-	"dead_bytes\x18\x06 \x01(\x04R\tdeadBytes\"\x91\x01\n" +
+	"\rdead_since_ns\x18\x05 \x01(\x03R\vdeadSinceNs\"\x91\x01\n" +
 	"\x03Run\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +

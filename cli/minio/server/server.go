@@ -24,6 +24,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // options are the flags.
@@ -148,7 +149,13 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 		return nil, err
 	}
 	o.Conf, o.Log, o.Announce = c, o.logger(c, s.Err), s.Running
-	o.Prepare = func(ctx context.Context, store *client.Client) error { return createAll(ctx, store, dir, buckets) }
+	o.Prepare = func(ctx context.Context, store *client.Client) error {
+		if root.source == "" && isRestored(ctx, store) {
+			return errors.New("a restored store does not start with the default credentials, which would open it to " +
+				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
+		}
+		return createAll(ctx, store, dir, buckets)
+	}
 	cluster, err := startStore(ctx, o.Options, s.Err)
 	if err != nil {
 		return nil, err
@@ -161,6 +168,12 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 		fmt.Fprintf(s.Err, "WARNING: no HTTPS, because %s has no %s\n", o.certsDir, certificateFile)
 	}
 	return cluster, nil
+}
+
+// isRestored reports whether a store is paused after a restore. Its backup did not have the root credentials.
+func isRestored(ctx context.Context, store *client.Client) bool {
+	state, _ := store.BackupState(ctx, &ompb.GetBackupState{}) // a store that cannot answer serves nothing either
+	return state.GetRestore().GetPaused()
 }
 
 // omPort is the usual port of om. If another store on this machine is using it, om uses a free one, which the
