@@ -750,3 +750,24 @@ func TestSlowClusterHasNoStragglers(t *testing.T) {
 		}
 	})
 }
+
+// One datanode has no room for the end of a block that the two others have committed, until some space is freed.
+func TestFullReplicaAtTheEndOfABlock(t *testing.T) {
+	w := newWorld(3, 3, 2)
+	w.blockSize = 1 << 20
+	var writes atomic.Int32
+	w.setFaults(func(node int, write bool) fault {
+		if write && node == 1 {
+			if n := writes.Add(1); n == 2 || n == 3 {
+				return noRoom
+			}
+		}
+		return healthy
+	})
+	inWorld(t, w, func(t *testing.T, c *Client) {
+		body := testBytes(c.cfg.ChunkSize+10, 1)
+		if _, err := c.PutObject(t.Context(), key, bytes.NewReader(body), PutOptions{}); err != nil || writes.Load() != 4 {
+			t.Errorf("after %d writes: %v", writes.Load(), err)
+		}
+	})
+}

@@ -151,6 +151,9 @@ func (w *writer) open() error {
 		return nil
 	}
 	l, err := w.c.leases.take(w.ctx, w.kind)
+	for i := 1; i < w.c.cfg.Attempts && err == errNoUsableLease; i++ {
+		l, err = w.c.leases.take(w.ctx, w.kind)
+	}
 	if err != nil {
 		return err
 	}

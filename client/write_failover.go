@@ -58,9 +58,15 @@ func (w *writer) place() (int, error) {
 		}
 		failure = err
 		wasted += min(time.Since(attempt), w.c.cfg.WriteTimeout+overtime)
-		if errors.Is(err, ozerr.DiskFull) && i > 0 { // om does not know it yet; then it makes room, or refuses
+		// A block cannot be cut short if too many datanodes have committed all of it. The full ones must follow.
+		mustFinish := commit && w.cur.off > 0 && failed < w.cur.min
+		if errors.Is(err, ozerr.DiskFull) && (i > 0 || mustFinish) {
+			// om does not know it yet; then it makes room, or refuses.
 			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
 				i-- // other writers may have taken the room that om has made
+			}
+			if mustFinish {
+				continue
 			}
 		}
 		if errors.Is(err, errLeaseClosed) {

@@ -171,6 +171,9 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 	return p.request(ctx, op, len(nodes) > 0)
 }
 
+// errNoUsableLease also occurs if another writer has found a container closed while om was asked for blocks in it.
+var errNoUsableLease = ozerr.New(ozerr.Unavailable, "om grants no block that can be written")
+
 func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFailedNodes bool) ([]lease, error) {
 	asked := time.Now()
 	resp, err := p.c.submit(ctx, ompb.New(op))
@@ -199,7 +202,7 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFail
 		}
 	}
 	if len(out) == 0 {
-		return nil, ozerr.New(ozerr.Unavailable, "om grants no block that can be written")
+		return nil, errNoUsableLease
 	}
 	return out, nil
 }

@@ -61,8 +61,9 @@ func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks) 
 			return leases, err
 		}
 		m.fullSince.CompareAndSwap(nil, &began)
-		// If the freed space was too little, om frees more only after it has been reported.
-		if since := m.fullSince.Load(); since != nil && time.Since(*since) > spaceNoticed &&
+		// If the freed space was too little, om frees more only after it has been reported. The history may also
+		// need another round of heartbeats to see that the disks are full.
+		if since := m.fullSince.Load(); since != nil && time.Since(*since) > 2*spaceNoticed &&
 			!isWithin(m.gc.freeing.Load(), spaceReported+spaceNoticed) {
 			return nil, err
 		}
