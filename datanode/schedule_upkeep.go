@@ -80,7 +80,7 @@ const (
 	// recheckAfter is how soon a disk that failed a check, or a read, is checked again.
 	recheckAfter = time.Second
 	// hangCheckTick is the time between searches for hanging disks.
-	hangCheckTick = 500 * time.Millisecond
+	hangCheckTick = time.Second
 )
 
 // checkDisks checks every disk at each interval, and soon after a failed check or read.

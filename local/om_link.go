@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
@@ -181,6 +182,9 @@ func openLinkedOM(cfg om.Config, log zerolog.Logger) (daemon.Service, error) {
 	}
 	journal := linkedJournal{newLink(logConn), newLink(baseConn)}
 	cfg.Raft.Journal, cfg.Raft.TrailingLogs, cfg.Placement.Mirror = journal, 1, true
+	// This om is always alone, so these timeouts only wake it up.
+	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,
+		ElectionTimeout: 8 * time.Second, LeaseTimeout: 5 * time.Second}
 	s, err := om.Open(cfg, log)
 	if err != nil {
 		return nil, err

@@ -8,15 +8,17 @@ import (
 	"time"
 )
 
-// Every yields the time at each interval until ctx is done. It skips intervals for which the
-// loop was too slow.
+// Every yields the time at each interval until ctx is done. It skips intervals for which the loop was too slow. After
+// the first tick, it moves to the nearest multiple of the interval on the clock. So the loops of an idle process share
+// their wake-ups, which cost more than their work.
 func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
+		timer := time.NewTimer(interval)
+		defer timer.Stop()
 		for {
 			select {
-			case now := <-ticker.C:
+			case now := <-timer.C:
+				timer.Reset(time.Until(time.Now().Round(interval).Add(interval)))
 				if !yield(now) {
 					return
 				}

@@ -41,3 +41,19 @@ func TestStart(t *testing.T) {
 		}
 	})
 }
+
+func TestLoopsShareTheirTicks(t *testing.T) {
+	for _, late := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(late)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+			defer cancel()
+			var last time.Time
+			for last = range Every(ctx, time.Second) {
+			}
+			if last.IsZero() || last.Nanosecond() != 0 {
+				t.Errorf("a loop that began after %v still ticks at %v", late, last)
+			}
+		})
+	}
+}

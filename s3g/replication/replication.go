@@ -18,7 +18,7 @@ import (
 )
 
 // findTargetsEvery is the interval at which a gateway asks for new targets.
-const findTargetsEvery = time.Second
+const findTargetsEvery = 2 * time.Second
 
 // Service sends changes to targets. Each gateway has one, and job leases give each target to one of them.
 type Service struct {
