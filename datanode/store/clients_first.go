@@ -4,19 +4,25 @@ import (
 	"context"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 const (
 	// backgroundTurn is the part of each second in which background work may use a disk that has clients.
-	backgroundTurn = 300 * time.Millisecond
+	backgroundTurn = 400 * time.Millisecond
 	// clientsWithin is how long after its last request a client still counts. One that reads a block directly asks
 	// only once.
 	clientsWithin = 2 * time.Second
 	// importSteps is how many chunks are copied to one disk at a time. More would queue there and at their sources,
 	// and keep the disks busy long after the turn.
 	importSteps = 8
+	// prefetches is how many runs are read from one disk at a time. A client has to wait for that many.
+	prefetches = 2
+	// prefetchWait is how long a read waits for other prefetches before it does without its own.
+	prefetchWait = 2 * time.Second
 )
 
 // noteClient records that a client reads or writes on the container's disk.
@@ -27,18 +33,53 @@ func (c *container) noteClient() {
 	}
 }
 
+func (d *disk) hasClients() bool {
+	last := d.lastClient.Load()
+	return last != nil && time.Since(*last) <= clientsWithin
+}
+
 // giveWay is called before each step of a rebuild, a conversion, a compaction or a scrub. If the disk has clients,
 // it waits for the turn of background work, which is less than a second away.
 //
 // The turn begins with each second of the clock. So any number of tasks share one budget, and a rebuild that needs
 // several disks finds their turns at the same time. If the clocks of their machines differ, it is only slower.
 func (d *disk) giveWay(ctx context.Context) error {
-	now, last := time.Now(), d.lastClient.Load()
-	past := time.Duration(now.Nanosecond())
-	if last == nil || now.Sub(*last) > clientsWithin || past < backgroundTurn || ticks.Sleep(ctx, time.Second-past) {
+	past := time.Duration(time.Now().Nanosecond())
+	if !d.hasClients() || past < backgroundTurn || ticks.Sleep(ctx, time.Second-past) {
 		return nil
 	}
 	return ozerr.Ended(ctx, "giving way to clients")
+}
+
+// prefetchRun brings a whole run into the page cache when a background read asks for its beginning, and the disk has
+// clients. Otherwise they would move the head away after each chunk, and seeks would take most of the turn. Errors are
+// left to the read.
+func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
+	r, ok := c.lookup(req.GetBlock().GetLocal())
+	from := req.GetOffset()
+	if !ok || !c.disk.hasClients() || from%runBytes != 0 || req.GetLength() == 0 || from+copyStep >= uint64(r.length) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, prefetchWait)
+	defer cancel()
+	select {
+	case c.disk.prefetching <- struct{}{}:
+		defer func() { <-c.disk.prefetching }()
+	case <-ctx.Done():
+		return
+	}
+	if c.disk.giveWay(ctx) != nil {
+		return
+	}
+	_ = c.disk.do(ctx, func() error {
+		m, err := c.disk.manifest(manifestKey{c.key, r.place}, uint64(r.length), func() (format.Manifest, error) {
+			return c.readManifest(c.file, r)
+		})
+		for _, p := range rangesOf(m.Pieces, int64(from)) {
+			_ = c.file.Prefetch(p.Off, int64(p.Length))
+		}
+		return err
+	})
 }
 
 // importStep runs step, which copies a chunk to this disk, when there are few enough others.

@@ -15,7 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// Background work gets all of an idle disk's time, and about 30 % of it beside a client that never pauses.
+// Background work gets all of an idle disk's time, and about 40 % of it beside a client that never pauses.
 func TestClientsFirst(t *testing.T) {
 	data := bytesFor(1, 100)
 	get := func(s *store.Set, background bool) error {
@@ -85,7 +85,7 @@ func TestClientsFirst(t *testing.T) {
 				must(t, client())
 				left := percent(append(slices.Repeat([]func() error{work}, c.workers), client)...)[c.workers]
 				if left < 55 || left > 88 {
-					t.Errorf("background work leaves the client %d %%, want about 70 %%", left)
+					t.Errorf("background work leaves the client %d %%, want about 60 %%", left)
 				}
 				t.Logf("the client has %d %%", left)
 				time.Sleep(period)

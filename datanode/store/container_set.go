@@ -33,7 +33,7 @@ type Options struct {
 	ClosingIdle time.Duration
 	// Quarantine is how long blocks are kept that om does not know.
 	Quarantine time.Duration
-	// ClientsFirst limits background work to 30 % of the time of a disk that clients use.
+	// ClientsFirst limits background work to 40 % of the time of a disk that clients use.
 	ClientsFirst bool
 	// Now is the clock for these times.
 	Now func() time.Time

@@ -47,6 +47,7 @@ type disk struct {
 	checking    atomic.Bool
 	lastClient  atomic.Pointer[time.Time] // see giveWay; nil: none yet
 	importing   chan struct{}             // semaphore, see importSteps
+	prefetching chan struct{}             // semaphore, see prefetches
 	picked      time.Time                 // for a new log; guarded by Set.picking
 
 	mu      sync.Mutex
@@ -69,7 +70,7 @@ type disk struct {
 func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
 	opened := &disk{
 		Disk: d, raw: d.FS, minFree: opt.MinFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
-		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps),
+		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps), prefetching: make(chan struct{}, prefetches),
 		hung: make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
 	}
 	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size

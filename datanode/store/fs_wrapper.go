@@ -177,6 +177,11 @@ func (f monitoredFile) Allocated() (int64, error) {
 	return n, f.d.noteReadError(err)
 }
 
+func (f monitoredFile) Prefetch(off, n int64) error {
+	defer f.d.startOp()()
+	return f.File.Prefetch(off, n) // a hint
+}
+
 func (f monitoredFile) DropCache(off, n int64) error {
 	defer f.d.startOp()()
 	return f.File.DropCache(off, n) // a hint

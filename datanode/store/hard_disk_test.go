@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"context"
+	"flag"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,22 +23,26 @@ const (
 )
 
 // hardDisk is a Set on a simulated hard disk with one head. Only a gap of up to 128 KiB in the same log is passed
-// without a seek. Nothing is cached or reordered, but a write is waited for only by the next sync.
+// without a seek. Nothing is reordered, and only the prefetches of the last two seconds are cached. A write is waited
+// for only by the next sync.
 type hardDisk struct {
 	*store.Set
 	mu   sync.Mutex
 	name string
 	at   int64
 	idle time.Time // when all accesses so far have ended
+
+	cached map[time.Time]vfstest.Op // prefetches, by their end
+	copied atomic.Int64             // MiB that other disks have read
 }
 
 func newHardDisk(t *testing.T, runMemory int64) *hardDisk {
-	d := &hardDisk{}
+	d := &hardDisk{cached: map[time.Time]vfstest.Op{}}
 	files := vfstest.NewFault(vfstest.NewMem(0), func(op vfstest.Op) error {
 		switch op.Kind {
 		case vfstest.OpWrite:
 			d.access(op)
-		case vfstest.OpSync:
+		case vfstest.OpSync, vfstest.OpPrefetch:
 			time.Sleep(d.access(op))
 		}
 		return nil
@@ -56,14 +61,23 @@ func newHardDisk(t *testing.T, runMemory int64) *hardDisk {
 func (d *hardDisk) access(op vfstest.Op) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	wait := max(time.Until(d.idle), 0) + time.Duration(len(op.Data))*time.Microsecond/diskRate
-	if len(op.Data) > 0 {
+	n := op.Len + int64(len(op.Data))
+	for end, c := range d.cached {
+		if age := time.Since(end); op.Kind == vfstest.OpRead && age >= 0 && age < 2*time.Second &&
+			op.Name == c.Name && op.Off >= c.Off && op.Off+n <= c.Off+c.Len {
+			return 0
+		}
+	}
+	wait := max(time.Until(d.idle), 0) + time.Duration(n)*time.Microsecond/diskRate
+	if n > 0 {
 		if op.Name != d.name || op.Off < d.at-128<<10 || op.Off > d.at+128<<10 {
 			wait += seek
 		}
-		d.name, d.at = op.Name, op.Off+int64(len(op.Data))
+		d.name, d.at = op.Name, op.Off+n
 	}
-	d.idle = time.Now().Add(wait)
+	if d.idle = time.Now().Add(wait); op.Kind == vfstest.OpPrefetch {
+		d.cached[d.idle] = op
+	}
 	return wait
 }
 
@@ -136,14 +150,18 @@ func TestHardDiskReadsConcurrentUploads(t *testing.T) {
 	}
 }
 
+var rebuildSeconds = flag.Int("rebuild.seconds", 1, "for which TestHardDiskIsRebuilt measures beside a client")
+
 // A rebuild copies two containers from one hard disk to another, four blocks of each at a time, as a datanode does.
 func TestHardDiskIsRebuilt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const containers, blocks, mibs = 2, 4, 16
+		const containers, blocks = 2, 4
+		mibs := 8 * (*rebuildSeconds + 2)
 		from := newHardDisk(t, 256*mib)
 		for c := uint64(1); c <= containers; c++ {
 			from.upload(t, c, blocks, mibs)
 		}
+		from.upload(t, 9, 1, mibs) // for the client
 		rebuild := func() (percent int64) {
 			began := time.Now()
 			to := newHardDisk(t, 256*mib)
@@ -152,12 +170,12 @@ func TestHardDiskIsRebuilt(t *testing.T) {
 				all.Go(func() { to.copyFrom(t, from, c, blocks, mibs) })
 			}
 			all.Wait()
-			return 100 * rateSince(began, containers*blocks*mibs) / diskRate
+			return 100 * rateSince(began, int64(containers*blocks*mibs)) / diskRate
 		}
 		var got atomic.Int64
 		client := func(running context.Context) {
 			for ; running.Err() == nil; got.Add(1) {
-				if _, err := from.readMiB(block(1, 1), uint64(got.Load()%mibs)*mib, false); err != nil {
+				if _, err := from.readMiB(block(9, 1), uint64(got.Load()%int64(mibs))*mib, false); err != nil {
 					t.Error(err)
 					return
 				}
@@ -165,17 +183,27 @@ func TestHardDiskIsRebuilt(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // the clients that have written are forgotten
 		alone := rebuild()
+		second, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		client(second)
+		usual := got.Swap(0) * mib / 1e6
 		running, stop := context.WithCancel(ctx)
 		var reading sync.WaitGroup
-		began := time.Now()
+		time.Sleep(time.Second - time.Duration(time.Now().Nanosecond()))
 		reading.Go(func() { client(running) })
-		beside := rebuild()
-		kept := 100 * rateSince(began, got.Load()) / diskRate
+		reading.Go(func() { rebuild() })
+		time.Sleep(time.Second - 1) // the first turn also reads the manifests, and fills the cache for the next
+		began := time.Now()
+		got.Store(0)
+		from.copied.Store(0)
+		time.Sleep(time.Duration(*rebuildSeconds) * time.Second)
+		beside, kept := 100*rateSince(began, from.copied.Load())/diskRate, 100*rateSince(began, got.Load())/usual
 		stop()
 		reading.Wait()
-		t.Logf("of the disk's rate, a rebuild has %d %%; beside a client %d %%, and the client %d %%", alone, beside, kept)
-		if alone < 70 || beside < 10 || kept < 40 {
-			t.Error("want at least 70, 10 and 40 %")
+		t.Logf("of the disk's rate, a rebuild has %d %%; beside a client %d %%, which keeps %d %% of its %d MB/s",
+			alone, beside, kept, usual)
+		if alone < 70 || beside < 24 || kept < 45 { // in a single second, one run more or less is 4 %
+			t.Error("want at least 70, 24 and 45 %")
 		}
 	})
 }
@@ -190,6 +218,7 @@ func (d *hardDisk) copyFrom(t *testing.T, from *hardDisk, container, blocks uint
 	for local := uint64(1); local <= blocks; local++ {
 		all.Go(func() {
 			if err := repair.Put(ctx, largeBlock(local, mibs), func(off uint64, _ int) ([]byte, error) {
+				defer from.copied.Add(1)
 				return from.readMiB(block(container, local), off, true)
 			}); err != nil {
 				t.Error(err)

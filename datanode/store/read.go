@@ -51,6 +51,7 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 		if !req.GetBackground() {
 			c.noteClient()
 		} else if !mayWait { // only before the first try, so that the pause is not taken for a disk that hangs
+			c.prefetchRun(ctx, req)
 			if err := c.disk.giveWay(ctx); err != nil {
 				return Response{}, err
 			}

@@ -72,6 +72,24 @@ func (c *container) freeRun(p *pending, n int) {
 	p.run = slices.Delete(p.run, 0, n)
 }
 
+// rangesOf returns the ranges of the log with runBytes of a block from an offset. It is one if they were a run.
+func rangesOf(pieces []format.Piece, from int64) (ranges []format.Piece) {
+	at := int64(0)
+	for _, p := range pieces {
+		if at += int64(p.Length); at <= from || at-int64(p.Length) >= from+runBytes {
+			continue
+		}
+		if n := len(ranges); n > 0 {
+			if last := &ranges[n-1]; p.Off > last.Off && p.Off < last.Off+int64(last.Length)+format.Unit {
+				last.Length = uint32(p.Off-last.Off) + p.Length
+				continue
+			}
+		}
+		ranges = append(ranges, p)
+	}
+	return ranges
+}
+
 // longTurn is the time after which a copy lets the next one begin, because its source is slow or has clients.
 const longTurn = 100 * time.Millisecond
 

@@ -82,3 +82,16 @@ func (d diskFile) Reopen() (f *os.File, err error) {
 func (d diskFile) DropCache(off, n int64) error {
 	return d.control("fadvise", func(fd int) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) })
 }
+
+func (d diskFile) Prefetch(off, n int64) error {
+	const step = 128 << 10 // for one call, Linux reads no more than the readahead of the device
+	return d.control("fadvise", func(fd int) (err error) {
+		for at := off; at < off+n && err == nil; at += step {
+			err = unix.Fadvise(fd, at, min(step, off+n-at), unix.FADV_WILLNEED)
+		}
+		if err == nil {
+			_, err = unix.Pread(fd, make([]byte, 1), off+n-1)
+		}
+		return err
+	})
+}

@@ -24,6 +24,9 @@ func (diskFile) WriteOut(off, n int64) error { return nil }
 // PunchHole implements File. The space is freed when the file is rewritten.
 func (d diskFile) PunchHole(off, n int64) error { return d.writeZeros(off, n) }
 
+// Prefetch implements File. It does nothing, because it is only a hint.
+func (diskFile) Prefetch(off, n int64) error { return nil }
+
 // DropCache implements File. It does nothing, because it is only a hint.
 func (diskFile) DropCache(off, n int64) error { return nil }
 

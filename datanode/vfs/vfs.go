@@ -73,6 +73,8 @@ type File interface {
 	PunchHole(off, n int64) error
 	// Allocated returns how many bytes of the disk the file uses, without holes.
 	Allocated() (int64, error)
+	// Prefetch reads the range into memory without other reads in between, and waits for that. It is a hint.
+	Prefetch(off, n int64) error
 	// DropCache removes the range, which must be durable, from memory, so that the next reads
 	// come from the disk. It is a hint.
 	DropCache(off, n int64) error

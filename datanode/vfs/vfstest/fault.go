@@ -31,6 +31,7 @@ const (
 	OpPunch     Kind = "punch"
 	OpAllocated Kind = "allocated"
 	OpDropCache Kind = "dropcache"
+	OpPrefetch  Kind = "prefetch"
 	OpClose     Kind = "close"
 )
 
@@ -40,6 +41,7 @@ type Op struct {
 	Kind Kind
 	Name string
 	Off  int64
+	Len  int64  // of a prefetch
 	Data []byte // the bytes to write, or the bytes that a read has returned
 }
 
@@ -283,4 +285,11 @@ func (f *faultFile) Close() error {
 		return err
 	}
 	return f.File.Close()
+}
+
+func (f *faultFile) Prefetch(off, n int64) error {
+	if err := f.fs.ask(Op{Kind: OpPrefetch, Name: f.name, Off: off, Len: n}); err != nil {
+		return err
+	}
+	return f.File.Prefetch(off, n)
 }

@@ -193,6 +193,8 @@ func allZero(p []byte) bool {
 
 func (f *memFile) DropCache(_, _ int64) error { return f.check("fadvise", false) }
 
+func (f *memFile) Prefetch(_, _ int64) error { return f.check("fadvise", false) }
+
 func (f *memFile) Reopen() (*os.File, error) { return nil, errors.ErrUnsupported }
 
 func (f *memFile) Close() error {
