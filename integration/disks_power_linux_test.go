@@ -72,6 +72,7 @@ func TestDisksHangAndLosePower(t *testing.T) {
 	thaw := freeze(t, filepath.Dir(tables[0]))
 	defer thaw()
 	write(thaw)
+	newOperator(t).await("the old tables are deleted", func() bool { _, err := os.Stat(tables[0]); return err != nil })
 
 	for range 2 {
 		waitWhole(t, store.om)

@@ -25,8 +25,9 @@ import (
 )
 
 const (
-	// silence is how long om may answer no read before its disk is checked. diskStore.watch sends reads.
-	silence = 3 * watchInterval
+	// diskStore.watch sends reads. If om answers none for shortSilence, its disk is checked. After silence, it is down.
+	shortSilence = watchInterval + time.Second
+	silence      = 3 * watchInterval
 	// longestPause is the longest time before a failed om is started again. One that ran for longer was healthy.
 	longestPause = time.Minute
 )
@@ -39,6 +40,7 @@ type omProcess struct {
 	log      zerolog.Logger
 	client   *omclient.Client // of whichever process runs
 	answered atomic.Int64     // when om last answered a read, as the time since began
+	changed  atomic.Bool      // om has made a change since watchDisk last looked
 	began    time.Time
 
 	mu             sync.Mutex
@@ -232,15 +234,22 @@ func (p *omProcess) Submit(ctx context.Context, req *ompb.Request) (*ompb.Respon
 	resp, err := p.client.Submit(ctx, req)
 	if err == nil && req.Operation().GetKind() == ompb.Operation_READ {
 		p.answered.Store(int64(time.Since(p.began)))
+	} else if err == nil && req.Operation().GetKind() == ompb.Operation_CHANGE {
+		p.changed.Store(true)
 	}
 	return resp, err
+}
+
+// quiet returns for how long om has answered no read.
+func (p *omProcess) quiet() time.Duration {
+	return time.Since(p.began) - time.Duration(p.answered.Load())
 }
 
 // trouble returns why om does not answer, nil if it does.
 func (p *omProcess) trouble() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch quiet := time.Since(p.began) - time.Duration(p.answered.Load()); {
+	switch quiet := p.quiet(); {
 	case p.address == "":
 		return errStarting
 	case quiet > silence:

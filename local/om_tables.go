@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -84,11 +85,17 @@ func (p *omProcess) checkDisk(ctx context.Context, d *disks.Disk) error {
 }
 
 // watchDisk returns an error when the disk of the tables fails, hangs or should be left, and nil when ctx ends. It
-// judges the disk and never om, which may only be slow. While om answers and has room, it leaves the disk alone.
+// judges the disk and never om, which may only be slow. While om is idle and has room, it leaves the disk alone. While
+// om makes changes, a check now and then shows that the disk is awake, so that it gets no time to wake up if it hangs.
 func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
+	inUse := p.set.InUse()
 	for range ticks.Every(ctx, watchInterval) {
-		err := place.disk.Ended()
-		if err == nil && p.trouble() != nil {
+		if now := p.set.InUse(); !slices.Equal(now, inUse) && p.trouble() == nil {
+			inUse = now
+			p.dropOldTables(place) // a disk that returns may bring some
+		}
+		err, busy := place.disk.Ended(), p.changed.Swap(false)
+		if err == nil && (p.trouble() != nil || p.quiet() > shortSilence || (busy && p.set.Asleep(place.disk))) {
 			err = p.checkDisk(ctx, place.disk)
 		} else if err == nil && p.shouldMove(ctx, place) {
 			return errTablesFull

@@ -168,6 +168,12 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	pid := 0
 	_, unknown := fmt.Sscanf(string(holder), "process %d", &pid)
 	m.must(err, unknown)
+	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid)) // only Linux has it
+	for line := range strings.Lines(string(maps)) {
+		if strings.Contains(line, filepath.Dir(m.disk(1))) && !strings.Contains(line, m.tables()) {
+			t.Errorf("om would end or hang with a disk that does not have its tables: %s", line)
+		}
+	}
 	m.must(syscall.Kill(pid, syscall.SIGKILL))
 	m.put()
 	lost := filepath.Dir(m.tables())
@@ -197,6 +203,33 @@ func TestTablesLeaveAFullDisk(t *testing.T) {
 	eventually(t, "om has moved", func() bool { return filepath.Dir(m.tables()) != full && m.disks.om.trouble() == nil })
 	m.put()
 	m.restart(func() {})
+}
+
+func TestAFullStoreLosesItsTables(t *testing.T) {
+	m := newMachine(t, 4, func(o *Options) {
+		for i, dir := range o.DataDirs {
+			if err := os.Mkdir(dir, 0o750); err != nil {
+				t.Fatal(err)
+			}
+			testenv.MountTmpfs(t, dir, "150m")
+			o.DataDirs[i] += "/store"
+		}
+	})
+	for i, full := 0, false; !full; i++ {
+		url := fmt.Sprintf("%s/bucket/large%d", m.Endpoint(), i)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, url, bytes.NewReader(make([]byte, 4<<20)))
+		resp, err := http.DefaultClient.Do(req)
+		m.must(err)
+		m.must(resp.Body.Close())
+		if full = resp.StatusCode == http.StatusInsufficientStorage; !full && resp.StatusCode != http.StatusOK {
+			t.Fatal(resp.Status)
+		}
+	}
+	lost := filepath.Dir(m.tables())
+	m.unplug(lost)
+	eventually(t, "om has moved", func() bool { return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil })
+	m.check()
+	do(t, http.MethodDelete, m.Endpoint()+"/bucket/large0", nil)
 }
 
 func TestTablesOnAnotherDisk(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 // patience says how long disks may take.
 type patience struct {
 	lag     time.Duration // behind the other copies of the journal, if it is the only one that lags and others remain
-	longLag time.Duration // behind them otherwise
+	longLag time.Duration // behind them otherwise; also for Do on a disk that is awake
 	limit   time.Duration // for any operation; a disk that sleeps needs about half of it to wake up
 	awake   time.Duration // after an operation, a disk is taken to be awake for this long
 }
@@ -284,11 +284,14 @@ func syncFile(root *os.Root, name string) error {
 // Folder returns an owner for a folder that is no disk of the store, for Do.
 func Folder(path string) *Disk { return &Disk{Path: path, examined: true} }
 
+// Asleep reports whether a disk has had no operation for so long that Do allows it the time to wake up.
+func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.o.patience) }
+
 // Do runs f as an operation of a disk, and fails if the disk does not answer soon. f may then still run.
 func (s *Set) Do(ctx context.Context, d *Disk, f func() error) error {
 	p := s.o.patience
 	if !d.asleep(p) {
-		p.limit /= 2
+		p.limit = p.longLag
 	}
 	return onAll(ctx, p, []*Disk{d}, func(*Disk) error { return f() })
 }

@@ -101,7 +101,7 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 			files.files[files.tail] = int64(len(files.content))
 			files.tail, files.content = logName(files.last+1), nil
 			base, log := files.sizes()
-			if baseDue = log-files.asked >= max(minLog, base/2); baseDue {
+			if baseDue = log-files.asked >= max(minLog, base/logShare); baseDue {
 				files.asked = log
 			}
 		}

@@ -36,8 +36,10 @@ const (
 
 	// fileBytes is the size from which a log file is not continued. Files are read and copied as a whole.
 	fileBytes = 1 << 20
-	// minLog is the size in bytes that the log may always have. Beyond that, it may be half as large as the base.
-	minLog = 4 << 20
+	// minLog is the size in bytes that the log may always have. Beyond that, it may be 1/logShare of the base.
+	// When the tables are built, a byte of the log takes at least four times as long as one of the base.
+	minLog   = 4 << 20
+	logShare = 8
 )
 
 func logName(first uint64) string { return fmt.Sprintf("log-%020d", first) }

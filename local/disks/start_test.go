@@ -53,6 +53,27 @@ func TestHalvesCannotTakeTurns(t *testing.T) {
 	s.starts()
 }
 
+// A start that may not write leaves the labels and the journal as they are, so it cannot fork them.
+func TestRefusedStartChangesNothing(t *testing.T) {
+	s := newShelf(t, 4)
+	s.only(1, 2)
+	files := func() (all string) {
+		for _, pattern := range []string{labelFile, journalDir + "/*"} {
+			for disk := 1; disk <= 2; disk++ {
+				names, _ := filepath.Glob(s.path(disk, pattern))
+				for _, name := range names {
+					all += name + s.read(name)
+				}
+			}
+		}
+		return all
+	}
+	before := files()
+	if s.refuses("2 of 4 disks are missing"); files() != before || !strings.Contains(before, "/log-") {
+		t.Error("the files have changed, or there is no journal")
+	}
+}
+
 // The operator recovers both halves. When they meet, nothing is changed.
 func TestBothHalvesAreRecovered(t *testing.T) {
 	s := newShelf(t, 4)
