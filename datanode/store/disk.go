@@ -70,8 +70,9 @@ type disk struct {
 func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
 	opened := &disk{
 		Disk: d, raw: d.FS, minFree: opt.MinFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
-		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps), prefetching: make(chan struct{}, prefetches),
-		hung: make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
+		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps),
+		prefetching: make(chan struct{}, prefetches),
+		hung:        make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
 	}
 	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size
 	opened.FS = monitored{d.FS, opened}
