@@ -59,6 +59,7 @@ type Users interface {
 	ListUsers(ctx context.Context, prefix, after string, limit int) ([]client.User, bool, error)
 	NewSecret(ctx context.Context, name string) (string, error)
 	SetSecret(ctx context.Context, name, secret string) error
+	StoredSecret(ctx context.Context, accessKey string) (string, error)
 	ChangeSecret(ctx context.Context, name, secret string) error
 	RevokeSecret(ctx context.Context, name string) error
 }

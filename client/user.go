@@ -71,6 +71,14 @@ func (c *Client) Credential(ctx context.Context, accessKey string) (Credential, 
 	return Credential{User: u.GetName(), Secret: u.GetSecret(), IAMVersion: u.GetIamVersion()}, err
 }
 
+// StoredSecret returns the secret of an access key even if it is inactive, or ozerr.UserNotFound. It is for exports and
+// comparisons, and never for verifying a signature.
+func (c *Client) StoredSecret(ctx context.Context, accessKey string) (string, error) {
+	op := &ompb.GetSecret{Name: accessKey, Action: ompb.GetSecret_VERIFY, AlsoInactive: true}
+	resp, err := c.submit(ctx, ompb.New(op))
+	return resp.GetUser().GetSecret(), err
+}
+
 // NewSecret creates a secret, and the user if necessary. The secret is returned only once: if it
 // exists already, the error is ozerr.SecretAlreadyShown.
 func (c *Client) NewSecret(ctx context.Context, name string) (string, error) {

@@ -98,13 +98,20 @@ func TestCopiedTagsArePermitted(t *testing.T) {
 	w.ok("bob", "PUT /bucket/k", "", "x-amz-copy-source", "/bobs/tagged", "x-amz-tagging", "class=internal", "x-amz-tagging-directive", "REPLACE")
 }
 
-// If the keys of two tags differ only in case, conditions always use the same one.
+// If the keys of several tags differ only in case, one is enough for a Deny, and an Allow needs all.
 func TestTagsOfAnyCase(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
 	w.ok("alice", "PUT /bucket?policy", deny("s3:GetObject", "bucket/*", `{"StringEquals":{"s3:ExistingObjectTag/secret":"yes"}}`))
-	w.ok("alice", "PUT /bucket/k", "", "x-amz-tagging", "SECRET=yes&secret=no&Secret=no&sEcret=no")
-	for range 20 {
+	for _, tags := range []string{"SECRET=yes&secret=no&Secret=no&sEcret=no", "secret=yes&Secret=no"} {
+		w.ok("alice", "PUT /bucket/k", "", "x-amz-tagging", tags)
 		w.denied("bob", "GET /bucket/k", "")
 	}
+	w.ok("alice", "PUT /bucket?policy", deny("s3:GetObject", "bucket/*", `{"StringNotEquals":{"s3:ExistingObjectTag/secret":"no"}}`))
+	w.denied("bob", "GET /bucket/k", "")
+	w.ok("alice", "PUT /bucket?policy", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"bob"},"Action":"s3:GetObject",
+		"Resource":"arn:aws:s3:::bucket/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/secret":"no"}}}}`)
+	w.denied("bob", "GET /bucket/k", "")
+	w.ok("alice", "PUT /bucket/k", "", "x-amz-tagging", "SECRET=no&Secret=no")
+	w.ok("bob", "GET /bucket/k", "")
 }

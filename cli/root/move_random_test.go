@@ -43,14 +43,7 @@ func TestMoveRandomChanges(t *testing.T) {
 	for name, startSource := range map[string]func(*testing.T) string{"Mini Ozone": start, "MinIO": startMinIO} {
 		t.Run(name, func(t *testing.T) {
 			c, to := newChanger(t, startSource(t)), start(t)
-			accept := filepath.Join(t.TempDir(), "accept")
-			if err := os.WriteFile(accept, []byte("unchecked hidden objects"), 0o600); err != nil {
-				t.Fatal(err)
-			}
 			imports := func(flags ...string) outcome {
-				if name == "MinIO" {
-					flags = append(flags, "--accept", accept)
-				}
 				return runVariables(t, []string{"AWS_ACCESS_KEY_ID=" + moveRoot, "AWS_SECRET_ACCESS_KEY=" + moveSecret},
 					append([]string{"s3", "import", "--from", c.url, "--access-key", moveRoot, "--secret-key", moveSecret, "-e", to}, flags...))
 			}

@@ -96,7 +96,7 @@ func fillMinIO(t *testing.T, endpoint string) {
 }
 
 // checkMove moves a MinIO server, and then uses the new store like applications that know only its address.
-// The import must fail until it is accepted that MinIO may hide objects, and whatever is unsupported.
+// If the source has something unsupported, the import must fail until that is accepted.
 func checkMove(t *testing.T, source string, unsupported bool) string {
 	t.Helper()
 	address, events := hook(t)
@@ -108,11 +108,13 @@ func checkMove(t *testing.T, source string, unsupported bool) string {
 			append([]string{"s3", "import", "--from", source, "--access-key", moveRoot, "--secret-key", moveSecret, "-e", to.Endpoint()}, flags...))
 	}
 	first := imports()
-	if first.code == 0 || !strings.Contains(first.out, "unchecked hidden objects: ") ||
-		strings.Contains(first.out, "unsupported ") != unsupported || strings.Contains(first.out, "secret-key") || strings.Contains(first.out, moveSecret) {
+	if (first.code != 0) != unsupported || strings.Contains(first.out, "secret-key") || strings.Contains(first.out, moveSecret) {
 		t.Fatalf("import: %s", first)
 	}
-	if err := os.WriteFile(accept, []byte(strings.Join(regexp.MustCompile("(?m)^(unsupported|unchecked hidden) .*").FindAllString(first.out, -1), "\n")), 0o600); err != nil {
+	if warned := strings.Count(first.err, "docs/migration.md"); warned != 1 {
+		t.Errorf("%d warnings about hidden objects: %s", warned, first)
+	}
+	if err := os.WriteFile(accept, []byte(strings.Join(regexp.MustCompile("(?m)^unsupported .*").FindAllString(first.out, -1), "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if again := imports("--accept", accept); again.code != 0 || !strings.Contains(again.out, "Copied 0 objects") {

@@ -22,6 +22,7 @@ type importReport struct {
 	progress *s3import.Progress
 	start    time.Time
 	out      io.Writer // differences and the summary
+	warnings io.Writer
 	status   io.Writer
 	terminal bool
 	stop     func() // ends the lines of status
@@ -38,7 +39,7 @@ const (
 
 // newImportReport starts a report, which close ends.
 func newImportReport(s *cli.Session, p *s3import.Progress) *importReport {
-	r := &importReport{progress: p, start: time.Now(), out: s.Out, status: s.Out}
+	r := &importReport{progress: p, start: time.Now(), out: s.Out, warnings: s.Err, status: s.Out}
 	interval := logInterval
 	if errs := cli.Raw(s.Err); daemon.IsTerminal(errs) {
 		r.status, r.terminal, interval = errs, true, terminalInterval
@@ -88,6 +89,10 @@ func (r *importReport) close(err error, dryRun bool) {
 	}
 	if err == nil {
 		fmt.Fprintln(r.out, "The check has found no other differences.")
+	}
+	if r.progress.MayHide.Load() {
+		fmt.Fprintln(r.warnings, "Warning: while an object x exists, MinIO does not list x/y, so it is not copied. "+
+			"Step 3 of docs/migration.md finds such objects.")
 	}
 }
 

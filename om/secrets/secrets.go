@@ -48,7 +48,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	change := &ompb.SetUser{Name: op.Name}
 	switch op.Action {
 	case ompb.GetSecret_VERIFY:
-		return s.verifySecret(ctx, op.Name)
+		return s.verifySecret(ctx, op.Name, op.AlsoInactive)
 	case ompb.GetSecret_GET:
 		change.IfNoSecret = true
 		change.SealedSecret = s.Sealer.Seal(op.Name, newSecret())
@@ -87,11 +87,13 @@ func checkSecret(secret string) error {
 	return nil
 }
 
-func (s *Service) verifySecret(ctx context.Context, name string) (*ompb.Response, error) {
+func (s *Service) verifySecret(ctx context.Context, name string, alsoInactive bool) (*ompb.Response, error) {
 	if err := s.Node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
-	key, err := raftnode.Read(s.Node, func(tx *table.Txn) state.AccessKey { return state.FindAccessKey(tx, name) })
+	key, err := raftnode.Read(s.Node, func(tx *table.Txn) state.AccessKey {
+		return state.FindAccessKey(tx, name, alsoInactive)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -16,14 +16,14 @@ type AccessKey struct {
 }
 
 // FindAccessKey returns the access key with this id. The id is the name of a user with a secret, or
-// that of an access key in a user's document.
-func FindAccessKey(tx *table.Txn, id string) AccessKey {
+// that of an access key in a user's document. An inactive key is found only on request.
+func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 	if u := table.Users.Get(tx, []byte(id)); u != nil {
 		version := table.IAM.Get(tx, []byte(userDocument+id)).GetVersion()
 		return AccessKey{User: id, Sealed: u.SealedSecret, Version: version}
 	}
 	d, k := iamAccessKey(tx, id)
-	if k == nil || k.Inactive {
+	if k == nil || (k.Inactive && !alsoInactive) {
 		return AccessKey{}
 	}
 	return AccessKey{User: strings.TrimPrefix(d.Name, userDocument), Sealed: k.SealedSecret, Version: d.Version}

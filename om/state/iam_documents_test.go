@@ -24,7 +24,7 @@ func (m *machine) iam(after uint64) *ompb.IAMState {
 func (m *machine) accessKey(id string) AccessKey {
 	tx, end := m.view()
 	defer end()
-	return FindAccessKey(tx, id)
+	return FindAccessKey(tx, id, false)
 }
 
 func iamNames(s *ompb.IAMState) string {

@@ -79,13 +79,15 @@ func (c *call) putNewest(b *ompb.BucketInfo, k *ompb.KeyInfo, old previous) {
 // putMarker adds a delete marker to a key, see putNewest. modified is as in putKey.
 func (c *call) putMarker(b *ompb.BucketInfo, key string, old previous, modified int64) *ompb.KeyInfo {
 	date := cmp.Or(modified, c.now())
+	// No client has written the marker that a lifecycle rule puts over a copy, so an import may remove it.
+	expiresCopy := c.req.GetDeleteKeys().GetLifecycle() && old.cur.GetImported() && FeatureLevel(c.tx) >= StrictLevel
 	m := &ompb.KeyInfo{
 		Key:          key,
 		DeleteMarker: true,
 		Owner:        c.req.User,
 		CreatedNs:    date,
 		ModifiedNs:   date,
-		Imported:     modified != 0,
+		Imported:     modified != 0 || expiresCopy,
 		Replicated:   c.req.Replicated,
 	}
 	c.putNewest(b, m, old)

@@ -121,7 +121,7 @@ func TestSealedSecrets(t *testing.T) {
 	sealed := func(name string) string {
 		tx := m.db.View()
 		defer tx.Discard()
-		return string(FindAccessKey(tx, name).Sealed)
+		return string(FindAccessKey(tx, name, false).Sealed)
 	}
 	first := func(secret string) *ompb.Request {
 		r := setUser(&ompb.SetUser{Name: "alice", SealedSecret: []byte(secret), IfNoSecret: true})

@@ -5895,7 +5895,7 @@ type KeyInfo struct {
 	LegalHold    bool                   `protobuf:"varint,19,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
 	Encryption   *Encryption            `protobuf:"bytes,20,opt,name=encryption,proto3" json:"encryption,omitempty"`                            // unset: stored as it is
 	LegalHoldOff bool                   `protobuf:"varint,21,opt,name=legal_hold_off,json=legalHoldOff,proto3" json:"legal_hold_off,omitempty"` // the legal hold was removed; both false: there never was one
-	Imported     bool                   `protobuf:"varint,22,opt,name=imported,proto3" json:"imported,omitempty"`                               // copied from another store, with the date of the original
+	Imported     bool                   `protobuf:"varint,22,opt,name=imported,proto3" json:"imported,omitempty"`                               // copied from another store, with the date of the original; or a marker that expired such a copy
 	Replicated   bool                   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                          // with imported: by replication, and not by an import
 	Appends      *Appends               `protobuf:"bytes,23,opt,name=appends,proto3" json:"appends,omitempty"`                                  // unset: nothing was added to this version
 	CurrentSince uint64                 `protobuf:"varint,220,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`  // raft index at which it became the current version; 0: generation
@@ -14569,7 +14569,8 @@ type GetSecret struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Action        GetSecret_Action       `protobuf:"varint,2,opt,name=action,proto3,enum=ozone.om.GetSecret_Action" json:"action,omitempty"`
 	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
-	MustExist     bool                   `protobuf:"varint,4,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"` // for SET: the user
+	MustExist     bool                   `protobuf:"varint,4,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"`          // for SET: the user
+	AlsoInactive  bool                   `protobuf:"varint,5,opt,name=also_inactive,json=alsoInactive,proto3" json:"also_inactive,omitempty"` // for VERIFY: the secret is wanted for an export or a comparison, and not for a signature
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14628,6 +14629,13 @@ func (x *GetSecret) GetSecret() string {
 func (x *GetSecret) GetMustExist() bool {
 	if x != nil {
 		return x.MustExist
+	}
+	return false
+}
+
+func (x *GetSecret) GetAlsoInactive() bool {
+	if x != nil {
+		return x.AlsoInactive
 	}
 	return false
 }
@@ -20113,13 +20121,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"R\n" +
 	"\bUserList\x12(\n" +
 	"\x05users\x18\x01 \x03(\v2\x12.ozone.om.UserInfoR\x05users\x12\x1c\n" +
-	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\xbe\x01\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\xe3\x01\n" +
 	"\tGetSecret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.ozone.om.GetSecret.ActionR\x06action\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\tR\x06secret\x12\x1d\n" +
 	"\n" +
-	"must_exist\x18\x04 \x01(\bR\tmustExist\"2\n" +
+	"must_exist\x18\x04 \x01(\bR\tmustExist\x12#\n" +
+	"\ralso_inactive\x18\x05 \x01(\bR\falsoInactive\"2\n" +
 	"\x06Action\x12\n" +
 	"\n" +
 	"\x06VERIFY\x10\x00\x12\a\n" +

@@ -34,17 +34,20 @@ func (k *ConditionKeys) Values(name string) []string {
 	if key, ok := strings.CutPrefix(name, authz.MinIOKey); ok {
 		return k.onMinIO(key)
 	}
+	if key, ok := strings.CutPrefix(name, authz.RealTags); ok {
+		return ofTagsOnMinIO(k.realTags(key), key)
+	}
 	if tag, ok := strings.CutPrefix(name, "s3:existingobjecttag/"); ok {
 		if k.object == nil {
 			return nil
 		}
-		return tagValue(k.object.Meta.Tags, tag)
+		return tagValues(k.object.Meta.Tags, tag)
 	}
 	if tag, ok := strings.CutPrefix(name, "s3:requestobjecttag/"); ok {
 		if !slices.Contains(operationsWith(name), k.R.Operation()) {
 			return nil
 		}
-		return tagValue(k.newTags(), tag)
+		return tagValues(k.newTags(), tag)
 	}
 	if v := k.global(name); v != nil {
 		return v
@@ -52,44 +55,14 @@ func (k *ConditionKeys) Values(name string) []string {
 	return k.ofS3(name)
 }
 
-// onMinIO returns the condition keys that have other values on MinIO.
-func (k *ConditionKeys) onMinIO(name string) []string {
-	r := k.R
-	switch name {
-	case "s3:prefix", "s3:delimiter":
-		if r.Target.Level == request.Service && k.ref.Bucket != "" { // see bucketInList
-			return []string{map[string]string{"s3:delimiter": "/"}[name]}
-		}
-		return one(strings.Join(k.ofS3(name), ""), r.Query.Has(name[3:]))
-	case "s3:signatureage":
-		return one(strings.Join(k.signature(name), ""), r.Auth.Kind == sigv4.QueryV4)
-	case "s3:x-amz-copy-source":
-		return header(r.Header, name[3:])
-	}
-	var tags map[string]string // MinIO has one set of tags for all three keys
-	switch {
-	case r.Op == "CopyObject": // not those of the source
-		tags = (&ConditionKeys{R: r}).newTags()
-	case slices.Contains(operationsWith("s3:requestobjecttag"), r.Op):
-		tags = k.newTags()
-	case k.object != nil && r.Op != "GetObjectAttributes" && r.Op != "UploadPartCopy":
-		tags = k.object.Meta.Tags
-	}
-	if _, tag, ok := strings.Cut(name, "/"); ok {
-		return tagValue(tags, tag)
-	}
-	return slices.Sorted(maps.Keys(tags))
-}
-
-// tagValue returns the tag that a condition key names in lower case. The case of the tag does not matter. If
-// several tags match, the result is always the same.
-func tagValue(tags map[string]string, name string) []string {
-	for _, k := range slices.Sorted(maps.Keys(tags)) {
-		if strings.ToLower(k) == name {
-			return []string{tags[k]}
+// tagValues returns the values of all tags that a condition key names in lower case. Their case does not matter.
+func tagValues(tags map[string]string, name string) (values []string) {
+	for k, v := range tags {
+		if strings.ToLower(k) == name && !slices.Contains(values, v) {
+			values = append(values, v)
 		}
 	}
-	return nil
+	return values
 }
 
 // global returns the condition keys of all AWS services.

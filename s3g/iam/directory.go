@@ -28,6 +28,7 @@ type Store interface {
 	GetUser(ctx context.Context, q client.UserQuery) (client.User, error)
 	ListUsers(ctx context.Context, prefix, after string, limit int) ([]client.User, bool, error)
 	DeleteUser(ctx context.Context, name string) error
+	StoredSecret(ctx context.Context, accessKey string) (string, error)
 	ChangeSecret(ctx context.Context, name, secret string) error
 	RevokeSecret(ctx context.Context, name string) error
 }

@@ -51,6 +51,8 @@ func (m *memory) ListUsers(context.Context, string, string, int) ([]client.User,
 	return nil, false, nil
 }
 
+func (m *memory) StoredSecret(context.Context, string) (string, error) { return "", nil }
+
 func (m *memory) changeOwner(name string) error {
 	m.ownerGone = m.ownerGone || name == "owner"
 	return nil

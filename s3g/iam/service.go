@@ -59,13 +59,12 @@ func (s *Service) IsRoot(accessKey string) bool {
 	return accessKey != "" && accessKey == s.cfg.RootAccessKey
 }
 
-// SecretOf returns the secret of an active access key, or ozerr.UserNotFound. The root credentials count, too.
+// SecretOf returns the secret of an access key, active or not, or ozerr.UserNotFound. The root credentials count, too.
 func (s *Service) SecretOf(ctx context.Context, accessKey string) (string, error) {
 	if s.IsRoot(accessKey) {
 		return s.cfg.RootSecretKey, nil
 	}
-	c, err := s.credential(ctx, accessKey)
-	return c.Secret, err
+	return s.dir.store.StoredSecret(ctx, accessKey)
 }
 
 // Directory returns the users, groups, roles and policies.

@@ -90,7 +90,7 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	}
 	v.key = key
 	setObjectHeaders(h, &o)
-	if err := s.setLockHeaders(h, r, on, &o); err != nil {
+	if err := cmp.Or(s.setLockHeaders(h, r, on, &o), s.setTagsHeader(h, r, on, &o)); err != nil {
 		return o, v, err
 	}
 	if r.Query.Get("versionId") == "" && r.Folder.At.IsZero() {
@@ -151,6 +151,22 @@ func setObjectHeaders(h http.Header, o *client.Object) {
 	if n := len(o.Parts); n > 0 {
 		h["X-Amz-Mp-Parts-Count"] = []string{strconv.Itoa(n)}
 	}
+}
+
+// setTagsHeader sends the tags to a caller who asks as "mc mirror --preserve" does, and may read them.
+func (s *Service) setTagsHeader(h http.Header, r *request.Request, on *request.Resource, o *client.Object) error {
+	if len(o.Meta.Tags) == 0 || r.Header.Get("X-Amz-Tagging-Directive") != "ACCESS" {
+		return nil
+	}
+	may, err := s.Access.MayRead(r, on, "s3:GetObjectTagging", o.Bucket, o)
+	if may {
+		tags := url.Values{}
+		for name, value := range o.Meta.Tags {
+			tags.Set(name, value)
+		}
+		h["X-Amz-Tagging"] = []string{tags.Encode()}
+	}
+	return err
 }
 
 var binaryType = []string{request.DefaultContentType}

@@ -28,6 +28,7 @@ type condition struct {
 	values   []pattern
 
 	minioKey    string // the name of the value on MinIO, if that is another one and the policy is in its language
+	realKey     string // the name of a value for which the condition must hold too, if there is a minioKey
 	neverAbsent bool   // a request without the key has the value ""
 }
 
@@ -90,7 +91,7 @@ func parseConditions(n *node, l language, variables bool) ([]condition, error) {
 			c := proto
 			err := c.read(&kv, l, variables)
 			if err == nil && l.minio {
-				err = c.asOnMinIO(f.name)
+				err = c.asOnMinIO(f.name, kv.name)
 			}
 			if err != nil {
 				return nil, err
@@ -154,6 +155,9 @@ func (c *condition) holdsFor(values []string, q *Question, allow bool) bool {
 	switch {
 	case c.key == "aws:sourceip" && slices.Contains(values, UnknownAddress):
 		return !allow
+	case len(values) > 1 && stem(c.key) != c.key: // several tags have this name: an Allow needs all, and a Deny one
+		decides := func(v string) bool { return c.holdsFor([]string{v}, q, allow) != allow }
+		return slices.ContainsFunc(values, decides) != allow
 	case c.op.null:
 		return c.null(len(values) == 0)
 	case len(values) == 0 && c.forAny:

@@ -145,13 +145,18 @@ func (s *statement) coversAdministration(q *Question) bool {
 	return !s.allow || s.minio || s.coversPath(q, "", "")
 }
 
-// MinIOKey begins the name under which ConditionKeys returns the value that a key has on MinIO.
-const MinIOKey = "minio:"
+// The names of condition keys begin with these to ask ConditionKeys for other values than AWS's. The name of a tag
+// keeps its case after them.
+const (
+	MinIOKey = "minio:" // the value that the key has on MinIO
+	RealTags = "real:"  // likewise, but from the tags that the object really has or gets
+)
 
 const existingTag = "s3:existingobjecttag/"
 
-// asOnMinIO changes a condition so that it has MinIO's meaning. The error is for keys whose values only MinIO has.
-func (c *condition) asOnMinIO(operator string) error {
+// asOnMinIO changes a condition so that it has MinIO's meaning. key is spelled as in the policy. The error is for keys
+// whose values only MinIO has.
+func (c *condition) asOnMinIO(operator, key string) error {
 	service, _, _ := strings.Cut(c.key, ":")
 	if service == "jwt" || service == "ldap" || service == "svc" || c.key == "aws:principaltype" {
 		return malformed("the condition %s on %s does not exist here, or has another meaning", operator, c.key)
@@ -162,11 +167,18 @@ func (c *condition) asOnMinIO(operator string) error {
 	switch stem(c.key) {
 	case "aws:userid", "aws:username":
 		c.key, c.neverAbsent = "aws:username", true
-	case "aws:referer", "aws:useragent", "s3:versionid", "s3:authtype", "s3:signatureversion":
+	case "aws:referer", "aws:useragent", "s3:authtype", "s3:signatureversion":
 		c.neverAbsent = true
-	case "s3:prefix", "s3:delimiter", "s3:signatureage", "s3:x-amz-copy-source", existingTag, "s3:requestobjecttag/",
-		"s3:requestobjecttagkeys":
+	case "s3:prefix", "s3:delimiter", "s3:signatureage", "s3:x-amz-copy-source":
 		c.minioKey = MinIOKey + c.key
+	case existingTag, "s3:requestobjecttag/", "s3:requestobjecttagkeys":
+		_, tag, _ := strings.Cut(key, "/")
+		c.minioKey, c.realKey = MinIOKey+stem(c.key)+tag, RealTags+stem(c.key)+tag
+	case "aws:groups", "s3:versionid", "s3:object-lock-mode", "s3:object-lock-legal-hold",
+		"s3:object-lock-retain-until-date", "s3:object-lock-remaining-retention-days", "s3:x-amz-storage-class",
+		"s3:x-amz-server-side-encryption", "s3:x-amz-server-side-encryption-aws-kms-key-id",
+		"s3:x-amz-server-side-encryption-customer-algorithm", "s3:x-amz-metadata-directive":
+		c.minioKey, c.realKey, c.neverAbsent = MinIOKey+c.key, c.key, c.key == "s3:versionid"
 	}
 	return variablesOnMinIO(c.values)
 }
@@ -184,12 +196,13 @@ func variablesOnMinIO(patterns []pattern) error {
 	return nil
 }
 
-// holdsOnMinIO is holds for a key that has another value on MinIO. For a copy and some other requests, MinIO takes the
-// tags of the request for those of the existing object. Here the real tags have to permit it too.
+// holdsOnMinIO is holds for a key that has another value on MinIO. MinIO often lacks the real value, or takes the tags
+// of the request for those of the existing object. So an Allow must hold for both values, and a Deny for one.
 func (c *condition) holdsOnMinIO(q *Question, allow bool) bool {
 	holds := c.holdsFor(q.ConditionKeys.Values(c.minioKey), q, allow)
-	if holds == allow && stem(c.key) == existingTag && q.Object != nil && !q.Object.New {
-		return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
+	noObject := stem(c.key) == existingTag && (q.Object == nil || q.Object.New)
+	if holds == allow && c.realKey != "" && !noObject {
+		return c.holdsFor(q.ConditionKeys.Values(c.realKey), q, allow)
 	}
 	return holds
 }

@@ -50,6 +50,9 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if b.minioRules, err = b.hasMinIORules(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
+	if b.minioRules && b.from != nil && b.Keys == "" {
+		b.progress.MayHide.Store(true)
+	}
 	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err == nil && !b.exists {
 		err = b.found(ctx, b.difference(Missing), func() error { return b.create(ctx) })
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
+	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -35,9 +36,14 @@ type objectImport struct {
 // compareObject finds the differences of one key. It returns an error only if the import cannot continue.
 func (b *bucketImport) compareObject(ctx context.Context, key string, source, here []version) error {
 	o := &objectImport{bucketImport: b, key: key, source: source, here: here}
+	if !s3request.ValidText(key) {
+		return b.found(ctx, o.difference(Unsupported, version{}, "its key has a control character, "+
+			"or another one that XML does not allow. Rename it at the source"), nil)
+	}
 	err := o.compare(ctx)
-	if err == nil && b.versioned && len(here) > 0 && len(o.copies) > 0 {
-		err = errChanged // a copy may be in the wrong place among versions with the same date
+	if err == nil && len(here) > 0 && len(o.copies) > 0 {
+		// A copy may be in the wrong place among versions with the same date, or on top of one that it should replace.
+		err = errChanged
 	}
 	for n := 1; errors.Is(err, errChanged) && n < attempts; n++ {
 		if o.source, o.here, err = b.find(ctx, key); err == nil {
@@ -54,9 +60,9 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 // difference returns a difference of a version.
 func (o *objectImport) difference(kind string, v version, what ...string) Difference {
 	subject := "object " + printable(o.name+"/"+o.key)
-	if o.versioned && v.marker {
+	if v.marker {
 		subject += " (delete marker " + v.id + ")"
-	} else if o.versioned && v.id != "" {
+	} else if v.id != "" && (o.versioned || v.id != "null") {
 		subject += " (version " + v.id + ")"
 	}
 	return Difference{Kind: kind, Subject: subject, Reason: strings.Join(what, ", "), Bucket: o.name}
@@ -64,8 +70,11 @@ func (o *objectImport) difference(kind string, v version, what ...string) Differ
 
 func (o *objectImport) compare(ctx context.Context) error {
 	others := slices.Clone(o.here)
-	if !o.versioned && len(others) > 0 { // older versions are the destination's own history
-		others = others[len(others)-1:]
+	if n := len(others) - 1; !o.versioned && n > 0 {
+		if err := o.compareHistory(ctx, others[:n]); err != nil {
+			return err
+		}
+		others = others[n:]
 	}
 	places := map[string]int{}
 	for i, v := range others {
@@ -91,11 +100,31 @@ func (o *objectImport) compare(ctx context.Context) error {
 		}
 	}
 	for _, i := range slices.Sorted(maps.Values(places)) {
-		if err := o.onlyHere(ctx, others[i]); err != nil {
+		if err := o.onlyHere(ctx, others[i], others[i].marker && !o.versioned); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// compareHistory handles the older versions at the destination if the source has no versions. Those of clients are the
+// destination's own history. Copies are extra, except that of the source's object, which a client has replaced.
+func (o *objectImport) compareHistory(ctx context.Context, older []version) error {
+	for _, v := range older {
+		if slices.ContainsFunc(o.source, func(s version) bool {
+			return sameContent(s, v) && second(s.modified).Equal(second(v.modified))
+		}) {
+			continue
+		}
+		if err := o.onlyHere(ctx, v, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sameContent(a, b version) bool {
+	return a.marker == b.marker && a.etag == b.etag && a.size == b.size
 }
 
 // misplaced returns the seconds, in Unix time, within which the destination has versions in another order than the
@@ -125,14 +154,13 @@ func second(t time.Time) time.Time { return t.Truncate(time.Second) }
 
 // compareVersion compares a version of the source with the one that is in its place at the destination.
 func (o *objectImport) compareVersion(ctx context.Context, v, here version, misplaced bool) error {
-	sameContent := v.marker == here.marker && v.etag == here.etag && v.size == here.size
-	want, have, err := o.readBoth(ctx, v, here, sameContent && !v.marker)
+	want, have, err := o.readBoth(ctx, v, here, sameContent(v, here) && !v.marker)
 	if err != nil {
 		return err
 	}
 	var outdated, different []string
 	var fixes []func() error
-	if !sameContent {
+	if !sameContent(v, here) {
 		outdated = []string{"content"}
 	} else if !v.marker {
 		outdated = want.fixedDifferences(&have)
@@ -228,13 +256,11 @@ func (o *objectImport) setRetention(ctx context.Context, id string, r retention)
 	return o.to.Core.PutObjectRetention(ctx, o.name, o.key, options)
 }
 
-// onlyHere handles a version that the listing of the source lacks. It is extra if it is a copy.
-func (o *objectImport) onlyHere(ctx context.Context, v version) error {
-	if v.marker && !o.versioned {
-		return nil
-	}
+// onlyHere handles a version that the listing of the source lacks. It is extra if it is a copy. history means that it
+// is no difference otherwise.
+func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) error {
 	_, have, err := o.readBoth(ctx, v, v, false)
-	if err != nil {
+	if err != nil || (history && !have.replica) {
 		return err
 	} else if !have.replica {
 		return o.found(ctx, o.difference(Kept, v, "a client has written it to Mini Ozone"), nil)
@@ -250,8 +276,10 @@ func (o *objectImport) onlyHere(ctx context.Context, v version) error {
 
 // sourceHas asks the source for the original of a copy.
 func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, err error) {
-	if !o.versioned {
-		v.id = ""
+	if !o.versioned && len(o.source) > 0 { // it has nothing but what it has shown
+		return false, nil
+	} else if !o.versioned {
+		v = version{}
 	}
 	err = o.patience.retry(ctx, func() error {
 		_, err := o.from.properties(ctx, o.name, o.key, v)
@@ -263,12 +291,10 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 	return err == nil, err
 }
 
-// remove deletes a copy. With Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
+// remove deletes a copy by its id, because the destination may keep versions even if the source does not. With
+// Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
 func (o *objectImport) remove(ctx context.Context, v version, have *properties) error {
-	r := request{Method: http.MethodDelete, Bucket: o.name, Key: o.key, Header: http.Header{}}
-	if o.versioned {
-		r.Query = v.query()
-	}
+	r := request{Method: http.MethodDelete, Bucket: o.name, Key: o.key, Query: v.query(), Header: http.Header{}}
 	if !v.marker { // a client may replace it meanwhile
 		r.Header.Set("If-Match", quoted(v.etag))
 	}

@@ -65,7 +65,7 @@ func TestBlockedAdminAPI(t *testing.T) {
 		}
 		return true
 	})
-	s.differs("unchecked hidden objects", "unchecked setting quota of bkt", "unchecked users")
+	s.differs("unchecked setting quota of bkt", "unchecked users")
 	if doc, err := s3import.Setting(t.Context(), s.options.To, "bkt", "publicAccessBlock"); doc == nil {
 		t.Errorf("the bucket does not ignore public ACLs: %v", err)
 	}

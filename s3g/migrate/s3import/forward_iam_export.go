@@ -77,17 +77,26 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	if err != nil {
 		return err
 	}
+	var removed, refused bool
 	for _, e := range result.Differences {
 		d := Difference{Kind: e.Kind, Subject: e.Entity + " " + printable(e.Name), Reason: e.Reason}
 		var fix func() error
 		if e.Kind == Extra {
-			fix = func() error { return im.to.removeEntity(ctx, e) }
+			fix = func() error {
+				err := im.to.removeEntity(ctx, e)
+				removed = removed || err == nil
+				return err
+			}
 		} else if e.Refusal != "" {
+			refused = true
 			im.remember(d, e.Refusal)
 		}
 		if err := im.found(ctx, d, fix); err != nil {
 			return err
 		}
+	}
+	if removed && refused { // the name of what was refused may be free now
+		return im.sendUsers(ctx, zipped)
 	}
 	if name := im.From.AccessKey; !im.DryRun && name != im.To.AccessKey && slices.Contains(result.Added.Users, name) {
 		return im.found(ctx, Difference{Kind: Note, Subject: "on the user " + name,

@@ -20,7 +20,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -69,6 +68,7 @@ type Progress struct {
 	Updated               atomic.Int64 // have got other tags or locks
 	Unchecked             atomic.Int64 // copied versions for which the source has no digest
 	Checking              atomic.Bool  // whether the check has begun
+	MayHide               atomic.Bool  // the source is a MinIO, whose listings can omit objects
 }
 
 // importer is a running import.
@@ -193,12 +193,7 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 			return err
 		}
 	}
-	ofMinIO := func(b *bucketImport) bool { return b.minioRules }
-	if im.from == nil || im.Keys != "" || !slices.ContainsFunc(prepared, ofMinIO) {
-		return nil
-	}
-	return im.found(ctx, Difference{Kind: Unchecked, Subject: "hidden objects", Reason: "while an object x exists, " +
-		"no listing of MinIO shows x/y. Copy such objects with --keys; docs/migration.md says how to find them"}, nil)
+	return nil
 }
 
 // reachable returns an error if one of the stores does not answer, or refuses the credentials.

@@ -20,7 +20,7 @@ type exporter struct {
 	*iam.State
 	*api.IAM
 	own     bool // the export is for Mini Ozone, which also understands policies in AWS's language
-	omitted bool // there is such a policy or a disabled group, and the export is for MinIO
+	omitted bool // there is such a policy, or a disabled group or key, and the export is for MinIO
 }
 
 // exportIAM returns a zip file with all users, groups, policies and access keys, including the secrets.
@@ -126,7 +126,7 @@ func (e *exporter) addGroup(g *iam.Identity) {
 
 func (e *exporter) addUser(u *iam.Identity) error {
 	for _, k := range u.AccessKeys {
-		if err := e.addKey(u, k.ID); err != nil {
+		if err := e.addKey(u, k.ID, k.Inactive); err != nil {
 			return err
 		}
 	}
@@ -144,10 +144,8 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	if err != nil {
 		return err
 	}
-	// MinIO has no users without a secret. They get one that is unknown to them, and the same in each export.
-	unknown := hmac.New(sha256.New, []byte(e.Secret))
-	unknown.Write([]byte("export " + u.ID))
-	exported := api.User{SecretKey: cmp.Or(secret, hex.EncodeToString(unknown.Sum(nil)[:20])), Status: status(u)}
+	// MinIO has no users without a secret.
+	exported := api.User{SecretKey: cmp.Or(secret, e.unknownSecret(u.ID)), Status: status(u)}
 	if !complete {
 		exported.Status = api.Disabled
 	}
@@ -158,8 +156,16 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	return nil
 }
 
-// addKey adds an access key, unless it is inactive: MinIO would activate it in an import.
-func (e *exporter) addKey(u *iam.Identity, id string) error {
+// unknownSecret returns a secret that no user knows, and that is the same in each export.
+func (e *exporter) unknownSecret(id string) string {
+	unknown := hmac.New(sha256.New, []byte(e.Secret))
+	unknown.Write([]byte("export " + id))
+	return hex.EncodeToString(unknown.Sum(nil)[:20])
+}
+
+// addKey adds an access key. MinIO enables each key that it imports, and keeps those that the export lacks. So a key
+// that must not work there is exported with an unknown secret, which replaces the one that MinIO may still have.
+func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 	secret, err := secretOf(e.call, id)
 	if err != nil || secret == "" {
 		return err
@@ -171,10 +177,17 @@ func (e *exporter) addKey(u *iam.Identity, id string) error {
 		Status: api.On, Name: details.Name, Description: details.Description, Expiration: details.Expires,
 	}
 	if details.Policy != "" {
-		if k.SessionPolicy = e.document(details.Policy); k.SessionPolicy == nil {
-			return nil
+		if k.SessionPolicy = e.document(details.Policy); k.SessionPolicy != nil {
+			k.Claims["sa-policy"] = "embedded-policy"
+		} else {
+			off = true
 		}
-		k.Claims["sa-policy"] = "embedded-policy"
+	}
+	if off {
+		k.Status = api.Off
+	}
+	if off && !e.own {
+		k.SecretKey, e.omitted = e.unknownSecret(id), true
 	}
 	e.IAM.Keys[id] = k
 	return nil

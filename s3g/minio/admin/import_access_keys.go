@@ -11,8 +11,12 @@ import (
 
 // addKey adds an access key to its user.
 func (i *importer) addKey(name string, k api.Key) error {
+	owner := i.state.AccessKeyOwner(name)
 	if reason := i.parentless(k.Parent); reason != "" {
 		i.unsupported(api.KeyEntity, name, "%s", reason)
+		if owner != nil && owner.Name != k.Parent {
+			delete(i.Keys, name) // an earlier key with this name is now extra
+		}
 		return nil
 	}
 	policy, err := limitOf(&k)
@@ -25,7 +29,6 @@ func (i *importer) addKey(name string, k api.Key) error {
 	details := iam.AccessKeyDetails{
 		Name: k.Name, Description: k.Description, Policy: policy, Expires: expiry(k.Expiration),
 	}
-	owner := i.state.AccessKeyOwner(name)
 	differs, err := i.compareKey(owner, k.Parent, &wanted, details)
 	if err != nil {
 		return err
@@ -82,8 +85,7 @@ func (i *importer) compareKey(owner *iam.Identity, parent string, wanted *client
 	return map[string]bool{
 		"user": owner.Name != parent, "status": inactive != wanted.Inactive, "name": here.Name != details.Name,
 		"description": here.Description != details.Description, "policy": here.Policy != details.Policy,
-		"expiry":     !here.Expires.Equal(details.Expires),
-		"secret key": !inactive && secret != wanted.Secret, // that of an inactive key cannot be read
+		"expiry": !here.Expires.Equal(details.Expires), "secret key": secret != wanted.Secret,
 	}, err
 }
 

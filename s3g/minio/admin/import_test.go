@@ -1,8 +1,11 @@
 package admin_test
 
 import (
+	"archive/zip"
+	"bytes"
 	"encoding/json"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,6 +19,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
@@ -33,6 +37,10 @@ func newStore(t *testing.T, rootKey string) *store {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, rootKey, "root-password"
+	var err error
+	if cfg.ClusterKeys, err = sse.ParseKeyring([]byte("key:" + strings.Repeat("A", 43) + "=")); err != nil {
+		t.Fatal(err)
+	}
 	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -226,6 +234,42 @@ func TestImportKeyThatBecomesUnsupported(t *testing.T) {
 	}
 }
 
+// A leaked key is disabled, and then gets another secret.
+func TestImportSecretOfDisabledKey(t *testing.T) {
+	s, users := newStore(t, "root"), api.NewIAM()
+	users.Users["app"] = api.User{SecretKey: "password", Status: api.Enabled}
+	for _, secret := range []string{"leaked-secret", "rotated-secret"} {
+		users.Keys["KEY"] = api.Key{Parent: "app", SecretKey: secret, Status: api.Off}
+		if left := s.loadUsers(users); left != nil {
+			t.Errorf("differences: %q", left)
+		}
+	}
+	s.gets("KEY", "rotated-secret", "GET /", 403)
+
+	// MinIO enables every key that it imports, so it must not get the secret.
+	export, err := api.ReadIAM(s.admin("GET", "export-iam", ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if k := export.Keys["KEY"]; k.Status != api.Off || k.SecretKey != "rotated-secret" {
+		t.Errorf("for Mini Ozone: %+v", k)
+	}
+	z := s.admin("GET", "export-iam", "")
+	files, err := zip.NewReader(bytes.NewReader(z), int64(len(z)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if keys, err := fs.ReadFile(files, "iam-assets/svcaccts.json"); !bytes.Contains(keys, []byte(`"off"`)) || bytes.Contains(keys, []byte("rotated")) {
+		t.Errorf("for MinIO: %s, %v", keys, err)
+	}
+
+	// The name goes to a key that cannot be copied.
+	users.Keys["KEY"] = api.Key{Parent: "cn=someone", SecretKey: "password", Status: api.On}
+	if left := s.loadUsers(users); !slices.Equal(left, []string{"unsupported KEY", "extra KEY"}) {
+		t.Errorf("differences: %q", left)
+	}
+}
+
 // What has changed here stays, unless the import overwrites it.
 func TestImportKeepsChanges(t *testing.T) {
 	s := newStore(t, "minioadmin")
@@ -313,7 +357,7 @@ func TestExport(t *testing.T) {
 	if a, b := describe(t, first), describe(t, second); a != b {
 		t.Errorf("exports differ:\n%s\n%s", a, b)
 	}
-	if len(first.Keys) != 2 || first.Users["app"].SecretKey != "app/secret+key" || first.UserPolicies["app"].Policies != "app-photos" {
+	if len(first.Keys) != 3 || first.Keys["PAUSED0123456789ABCD"].Status != api.Off || first.Users["app"].SecretKey != "app/secret+key" || first.UserPolicies["app"].Policies != "app-photos" {
 		t.Errorf("export: %s", describe(t, first))
 	}
 }

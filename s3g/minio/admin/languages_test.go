@@ -206,3 +206,16 @@ func TestAnonymousForm(t *testing.T) {
 	e.must("PUT /one?policy", policy)
 	post(http.StatusNoContent)
 }
+
+// "mc mirror --preserve" asks for the tags in a header. Only those who may read them get it.
+func TestTagsInHeader(t *testing.T) {
+	e, sets := newEndpoint(t), []policySet{{Name: "reader", User: policyWith(`{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`)}}
+	e.create(sets)
+	e.must("PUT /two/k", "x", "X-Amz-Tagging", "a+b=c%3Dd")
+	for who, want := range map[s3gtest.Signer]string{administrator: "a+b=c%3Dd", sets[0].signer(): ""} {
+		response, _ := e.send(who, probe{"GET /two/k", "", []string{"X-Amz-Tagging-Directive", "ACCESS"}})
+		if got := response.Header.Get("X-Amz-Tagging"); response.StatusCode != http.StatusOK || got != want {
+			t.Errorf("%s: %d %q", who.AccessKey, response.StatusCode, got)
+		}
+	}
+}

@@ -298,7 +298,8 @@ func startMinIO(t *testing.T) *endpoint {
 	}
 	_ = l.Close()
 	server := exec.CommandContext(t.Context(), program, "server", t.TempDir(), "--address", l.Addr().String())
-	server.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=root-password", "MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CI_CD=on"}
+	server.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=root-password", "MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_CI_CD=on",
+		"MINIO_KMS_SECRET_KEY=key:" + base64.StdEncoding.EncodeToString(make([]byte, 32))}
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
