@@ -94,6 +94,9 @@ func (w *writer) interrupt() error {
 		if w.ctx.Err() != nil {
 			return ozerr.Ended(w.ctx, "writing")
 		}
+		if errors.Is(err, ozerr.DiskFull) { // the other disks may have room, so the client should try again
+			err = ozerr.New(ozerr.Unavailable, "%v", err)
+		}
 		return ozerr.Wrap(ozerr.Unavailable, err, "commit block %d/%d", b.id.GetContainer(), b.id.GetLocal())
 	}
 	return w.close()

@@ -115,7 +115,7 @@ var keys = []Key{
 	{Name: "mini.datanode.rack", Kind: KindString, Default: "",
 		Doc: "The rack or zone of this datanode, such as /rack1. Copies are in at least two racks, " +
 			"and on different machines, if possible. If it is empty, net.topology.table.file.name counts."},
-	{Name: "mini.datanode.write.buffer", Kind: KindSize, Default: "256MB",
+	{Name: "mini.datanode.write.buffer", Kind: KindSize, Default: "256MB", Min: "0",
 		Doc: "Most memory, for all disks together, in which concurrent uploads wait until each has 8 MiB, " +
 			"so that hard disks read them with few seeks. SSDs do not need it; 0 turns it off."},
 	{Name: "mini.log.level", Kind: KindString, Default: "info",

@@ -113,7 +113,8 @@ func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
 	spare := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
-		return int64(free) - int64(om.Reserve(uint64(p.c.opts.Conf.Size("mini.om.min.free.space")), capacity))
+		reserve := om.Reserve(uint64(p.c.opts.Conf.Size("mini.om.min.free.space")), capacity)
+		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
 	}
 	to, size := p.set.Roomiest(place.disk.Path), int64(0)
 	if _, stuck := p.set.Limits(); stuck != nil || to == nil || spare(place.disk) >= 0 || spare(to) <= 0 {

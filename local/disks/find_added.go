@@ -7,11 +7,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// findAdded looks for disks that were added to a store whose folders are all blank now. Only a label could name them,
-// so it searches the machine, see searchPatterns. The labels that it finds name the rest.
-func (s *Set) findAdded(ctx context.Context) []string {
+// checkNoneAdded keeps a new store from being created if the folders are all blank, but disks exist that were added to
+// a store with these folders. Only a label could name them, so it searches the machine, see searchPatterns.
+//
+// What it finds is never used: it may be a backup copy, or have been planted by another user.
+func (s *Set) checkNoneAdded(ctx context.Context) error {
 	if slices.ContainsFunc(s.answering(), func(d *Disk) bool { return !d.blank() }) {
 		return nil
 	}
@@ -24,14 +28,15 @@ func (s *Set) findAdded(ctx context.Context) []string {
 		maps.Copy(paths, o.value)
 	}
 	found := slices.DeleteFunc(slices.Sorted(maps.Values(paths)), func(path string) bool { return s.at(path) != nil })
-	if len(found) > 0 {
-		s.o.Log.Warn().Strs("folders", found).
-			Msg("these disks belong to a store that had the named folders; to begin a new store, empty them too")
+	if len(found) == 0 {
+		return nil
 	}
-	return found
+	return ozerr.New(ozerr.InvalidRequest, "the folders are empty, but a store that had them also had these disks: "+
+		"%s. Mount its other disks, or add these to the command line if the others are lost. To begin a new store, "+
+		"empty these too", strings.Join(found, " "))
 }
 
-// searchPatterns returns where findAdded looks: at paths like those of the folders, which is /mnt/*/data for
+// searchPatterns returns where checkNoneAdded looks: at paths like those of the folders, which is /mnt/*/data for
 // /mnt/a/data and /mnt/b/data, at all mount points, and directly below these.
 func (s *Set) searchPatterns() []string {
 	like, other := strings.Split(s.o.Paths[0], "/"), strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
@@ -48,7 +53,8 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels is an operation that returns the folders that match a pattern, and whose labels have one of Options.Paths.
+// findLabels is an operation that returns the added disks that match a pattern, if their labels have one of
+// Options.Paths.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
@@ -56,7 +62,9 @@ func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	for _, dir := range dirs {
 		if info, err := os.Stat(filepath.Join(dir, labelFile)); err == nil && info.Size() == 2*labelBytes {
 			content, _ := os.ReadFile(filepath.Join(dir, labelFile))
-			if l, ok := parseLabel(content); ok && l.Generation > 0 && slices.ContainsFunc(l.Members, isNamed) {
+			l, ok := parseLabel(content)
+			isAdded := func(m Member) bool { return m.ID == l.Disk && m.Added }
+			if ok && slices.ContainsFunc(l.Members, isNamed) && slices.ContainsFunc(l.Members, isAdded) {
 				paths[l.Disk] = dir
 			}
 		}

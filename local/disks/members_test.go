@@ -198,8 +198,21 @@ func TestAddedDiskIsFoundAtItsMountPoint(t *testing.T) {
 			}
 			s.stop()
 			s.must(os.RemoveAll(s.path(1)), os.RemoveAll(s.path(2)))
-			s.refuses("ozone admin disk recover " + added)
+			s.refuses("also had these disks: " + added)
+			s.o.Paths = append(s.o.Paths, added)
+			s.refuses("ozone admin disk recover ")
 		})
+	}
+}
+
+// Copies of the named disks, such as a backup, neither become the store nor stop a new one.
+func TestCopiesOfDisksAreLeftAlone(t *testing.T) {
+	s := newShelf(t, 2)
+	s.stop()
+	s.must(os.Rename(s.path(1), s.path(1)+"-copy"), os.Rename(s.path(2), s.path(2)+"-copy"))
+	s.records = nil
+	if s.starts(); len(s.set.InUse()) != 2 {
+		t.Errorf("%d disks are in use", len(s.set.InUse()))
 	}
 }
 
@@ -214,11 +227,12 @@ func TestOnlyAddedDisksAreLeft(t *testing.T) {
 			s.must(s.set.addCopies(t.Context(), ""))
 			s.stop()
 			s.must(os.RemoveAll(s.path(1)), os.RemoveAll(s.path(2)))
-			if starts {
+			s.refuses("also had these disks: " + s.path(2) + "-added0")
+			if s.o.Paths = append(s.o.Paths, s.path(2)+"-added0"); starts {
 				s.starts()
 				return
 			}
-			s.refuses("ozone admin disk recover " + s.path(2) + "-added0")
+			s.refuses("ozone admin disk recover ")
 			s.o.Paths, s.records = []string{s.path(1) + "-other", s.path(2) + "-other"}, nil
 			s.starts() // a store with other folders has nothing to do with that disk
 		})

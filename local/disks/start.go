@@ -54,10 +54,7 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 		}
 		labelled = slices.DeleteFunc(s.answering(), func(d *Disk) bool { return d.label.Store == "" })
 		if !slices.ContainsFunc(labelled, func(d *Disk) bool { return d.label.Generation > 0 }) {
-			if paths = s.findAdded(ctx); len(paths) > 0 {
-				continue
-			}
-			return s, nil, s.checkOneStore()
+			return s, nil, cmp.Or(s.checkOneStore(), s.checkNoneAdded(ctx))
 		}
 		if err := s.checkOneStore(); err != nil {
 			return s, nil, err

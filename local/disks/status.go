@@ -16,8 +16,8 @@ type Status struct {
 	Cramped bool  // the journal lacks a copy because no disk has room for it
 	// The journal lacks copies although enough disks work, usually because they are being made.
 	FewCopies bool
-	// Unnamed has the paths of the members that Options.Paths lack and that findAdded may miss, if the other disks
-	// are so few that all may fail.
+	// Unnamed has the paths of the members that Options.Paths lack and that checkNoneAdded may miss, if the other
+	// disks are so few that all may fail.
 	Unnamed []string
 }
 
