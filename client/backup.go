@@ -19,28 +19,14 @@ func (c *Client) BackupState(ctx context.Context, req *ompb.GetBackupState) (*om
 	return resp.GetBackupState(), err
 }
 
-// ResumeAfterRestore lets a restored store act on its own. After a trial restore, it begins to fill its disks. The
-// replicas of its buckets are compared again, because the original may have deleted objects there after the point.
+// ResumeAfterRestore lets a restored store act on its own. After a trial restore, it begins to fill its disks.
 func (c *Client) ResumeAfterRestore(ctx context.Context) error {
 	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
 	if err == nil && state.Trial {
 		err = c.SetNodeState(ctx, ompb.BackupNode, string(ompb.Decommissioning), time.Time{})
 	}
-	if err == nil && state.Restore.GetPaused() {
-		err = c.resyncAll(ctx)
-	}
 	if err == nil {
 		_, err = c.submitOnce(ctx, ompb.New(&ompb.ResumeAfterRestore{}))
-	}
-	return err
-}
-
-func (c *Client) resyncAll(ctx context.Context) error {
-	targets, err := c.ListTargets(ctx, BucketRef{})
-	for i := 0; i < len(targets) && err == nil; i++ {
-		if t := targets[i]; t.Enabled {
-			err = c.ResyncTarget(ctx, t.Source, t.ID)
-		}
 	}
 	return err
 }

@@ -47,9 +47,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 		return nil, err
 	}
 	k.Generation, k.Ordinal = c.index, c.tx.Ordinal(c.index)
-	if k.ModifiedNs, k.Imported = c.now(), false; FeatureLevel(c.tx) >= StrictLevel {
-		c.setWriter(k)
-	}
+	k.ModifiedNs, k.Imported = c.now(), false
 	c.count(b, k.Key, amount{bytes: int64(r.Size)})
 	c.addReference(referenceOf(b, k), r.Blocks)
 	table.Keys.Extend(c.tx, c.index, row, k, &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts})

@@ -283,17 +283,19 @@ func TestExactUndoAfterThinning(t *testing.T) {
 	m.put("bkt", "old", 1)
 	young := m.index + 1
 	m.put("bkt", "young", 2)
+	m.put("bkt", "intact", 5)
 	at := m.thisState()
+	m.must(by("mallory", ompb.New(&ompb.RenameKey{Ref: ref("bkt"), Key: "intact", To: "renamed"})))
 	m.must(by("mallory", remove("bkt", "old", "young")))
 	m.must(by("mallory", commit("bkt", "junk", nil, block(3, 3))))
 	m.must(by("bob", commit("bkt", "work", nil, block(4, 4))))
 	m.thin("bkt", young)
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true, Exact: true}
 	m.undo(r)
-	m.wantKeys("bkt", nil, "junk 3", "old 1", "work 4")
+	m.wantKeys("bkt", nil, "junk 3", "old 1", "renamed 5", "work 4")
 	r.By = "mallory"
 	m.undo(r)
-	m.wantKeys("bkt", nil, "old 1", "work 4")
+	m.wantKeys("bkt", nil, "old 1", "renamed 5", "work 4")
 }
 
 // thin drops the past versions that were written from a raft index on.
@@ -319,7 +321,7 @@ func TestThinningCutsOffAppends(t *testing.T) {
 	m.wantKeys("bkt", nil, "k 21")
 	at = m.thisState()
 	m.must(by("mallory", appendAt("bkt", "k", 21, block(4, 4000))))
-	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
 	m.wantKeys("bkt", nil, "k 21")
 }
 

@@ -297,6 +297,8 @@ func (u *undoPlanner) exactStep(cur *ompb.KeyInfo) *ompb.UndoStep {
 	switch {
 	case currentSince(cur) > u.at && !u.deletes: // the key may have had a version that is gone
 		return nil
+	case currentSince(cur) > u.at && u.plan.Incomplete && writtenIndex(cur) <= u.at: // only renamed or copied
+		return nil
 	case currentSince(cur) > u.at:
 		step.Restore.Delete = true
 	case cur.Generation > u.at:
