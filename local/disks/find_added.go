@@ -2,11 +2,13 @@ package disks
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -14,7 +16,8 @@ import (
 // checkNoneAdded keeps a new store from being created if the folders are all blank, but disks exist that were added to
 // a store with these folders. Only a label could name them, so it searches the machine, see searchPatterns.
 //
-// What it finds is never used: it may be a backup copy, or have been planted by another user.
+// What it finds is never used: it may be a backup copy, or have been planted by another user. A place that hangs gets
+// a warning and does not stop the start, because most are unrelated network mounts, and a new store destroys nothing.
 func (s *Set) checkNoneAdded(ctx context.Context) error {
 	if slices.ContainsFunc(s.answering(), func(d *Disk) bool { return !d.blank() }) {
 		return nil
@@ -24,12 +27,20 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 		places = append(places, Folder(pattern))
 	}
 	paths := map[string]string{} // by the id of the disk, which may be visible at several
+	slow := time.AfterFunc(s.o.patience.lag, func() {
+		s.o.Log.Warn().Msgf("the folders are empty; searching the mounts for up to %s for disks of an earlier store",
+			s.o.patience.limit)
+	})
+	defer slow.Stop()
 	for _, o := range each(ctx, s.o.patience, false, places, s.findLabels) {
-		maps.Copy(paths, o.value)
+		if maps.Copy(paths, o.value); errors.Is(o.err, errNoAnswer) {
+			s.o.Log.Warn().Str("place", o.Path).Msg("this place does not answer, so it was not searched. If it has " +
+				"disks of an earlier store in these folders, stop the server, empty the folders, and mount the disks")
+		}
 	}
 	found := slices.DeleteFunc(slices.Sorted(maps.Values(paths)), func(path string) bool { return s.at(path) != nil })
 	if len(found) == 0 {
-		return nil
+		return ctx.Err()
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the folders are empty, but a store that had them also had these disks: "+
 		"%s. Mount its other disks, or add these to the command line if the others are lost. To begin a new store, "+
