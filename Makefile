@@ -192,7 +192,7 @@ rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MIN
 	@test -n "$(MINIO)$(WEED)" || { echo 'neither minio nor weed is in PATH; name them: make rivals MINIO=PATH WEED=PATH'; exit 1; }
 	go build -o bin/compare ./integration/bench/compare
 	@for job in '' -get -large '-large -get'; do bin/compare $$job bin/ozone $(MINIO) $(WEED) || exit 1; done
-	@test -z "$(MINIO)" || for job in '' -get -large '-large -get'; do \
+	@test -z "$(MINIO)" || for job in '' -get '-callers 1' '-callers 1 -get' -large '-large -get' -parts; do \
 	  echo 'With four folders:'; bin/compare -folders 4 $$job bin/ozone $(MINIO) || exit 1; done
 
 .PHONY: erasure

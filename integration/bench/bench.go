@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
 // Small and Large are the sizes of the measured objects.
@@ -25,6 +27,7 @@ type Load struct {
 	URL     string // bucket URL, keys are appended
 	Callers int
 	Client  *http.Client
+	Signed  bool // requests have a signature of the stores' root key, which does not cover the body
 }
 
 // NewLoad returns a load of n callers with a connection each.
@@ -68,6 +71,15 @@ func (l *Load) Put(ctx context.Context, key string, body []byte) error {
 	return l.do(req, 0)
 }
 
+// Delete deletes a key and checks for 204.
+func (l *Load) Delete(ctx context.Context, key string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodDelete, l.URL+key, nil)
+	if err != nil {
+		return err
+	}
+	return l.do(req, 0)
+}
+
 // Get reads a key whole and checks the status and the length.
 func (l *Load) Get(ctx context.Context, key string, size int64) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.URL+key, nil)
@@ -78,6 +90,10 @@ func (l *Load) Get(ctx context.Context, key string, size int64) error {
 }
 
 func (l *Load) do(req *http.Request, size int64) error {
+	if l.Signed {
+		req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+		req = signer.SignV4(*req, accessKey, secretKey, "", region)
+	}
 	resp, err := l.Client.Do(req)
 	if err != nil {
 		return err
@@ -87,7 +103,11 @@ func (l *Load) do(req *http.Request, size int64) error {
 	if err != nil {
 		return err
 	}
-	if resp.StatusCode != http.StatusOK || n < size {
+	want := http.StatusOK
+	if req.Method == http.MethodDelete {
+		want = http.StatusNoContent
+	}
+	if resp.StatusCode != want || n < size {
 		return fmt.Errorf("%s %s: %s, %d bytes", req.Method, req.URL, resp.Status, n)
 	}
 	return nil

@@ -26,15 +26,11 @@ type Server struct {
 // StartLocal runs a binary as `ozone local run` on a new directory in parent ("": where
 // temporary files go), which Stop removes.
 func StartLocal(ctx context.Context, binary, parent string) (*Server, error) {
-	return startLocal(ctx, binary, parent, 1)
-}
-
-func startLocal(ctx context.Context, binary, parent string, folders int) (*Server, error) {
 	dir, err := os.MkdirTemp(parent, "bench-*")
 	if err != nil {
 		return nil, err
 	}
-	s, err := Start(ctx, binary, "local", "run", "--data-dir", foldersIn(dir, folders), "--s3g-port", "0", "--om-port", "0")
+	s, err := Start(ctx, binary, "local", "run", "--data-dir", dir, "--s3g-port", "0", "--om-port", "0")
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,23 +16,20 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// Keys of a store that is measured.
-const accessKey, secretKey = "benchmark", "benchmark-secret"
+// The keys and the region of a store that is measured.
+const accessKey, secretKey, region = "benchmark", "benchmark-secret", "us-east-1"
 
-// StartStore runs the S3 server of a binary, whose name selects the kind of server: minio, weed
-// (SeaweedFS), or otherwise a build of ozone. It has a new directory and default settings. With one
-// folder it keeps one copy of the data. SeaweedFS cannot have more.
+// StartStore runs the S3 server of a binary, whose name selects the kind of server: weed (SeaweedFS),
+// or otherwise MinIO or a build of ozone, which get the same command line and check signatures. It
+// has a new directory and default settings. With one folder it keeps one copy of the data.
+// SeaweedFS cannot have more.
 func StartStore(ctx context.Context, binary string, folders int) (*Server, error) {
-	start := startMinIO
-	switch filepath.Base(binary) {
-	case "minio":
-	case "weed":
+	start := startServer
+	if filepath.Base(binary) == "weed" {
 		if folders > 1 {
 			return nil, errors.New("SeaweedFS is measured with one folder only")
 		}
 		start = startSeaweedFS
-	default:
-		return startLocal(ctx, binary, "", folders)
 	}
 	dir, err := os.MkdirTemp("", "bench-*")
 	if err != nil {
@@ -48,12 +46,13 @@ func StartStore(ctx context.Context, binary string, folders int) (*Server, error
 // StartStoreOn is like StartStore, for ozone or minio on folders that exist, such as /disk{1...6}.
 func StartStoreOn(ctx context.Context, binary, folders string) (*Server, error) {
 	if filepath.Base(binary) == "minio" {
-		return startMinIO(ctx, binary, folders)
+		return startServer(ctx, binary, folders)
 	}
 	return Start(ctx, binary, "local", "run", "--data-dir", folders, "--s3g-port", "0", "--om-port", "0")
 }
 
-func startMinIO(ctx context.Context, binary, dir string) (*Server, error) {
+// startServer runs `minio server` or `ozone server`.
+func startServer(ctx context.Context, binary, dir string) (*Server, error) {
 	api, err := freeAddress()
 	if err != nil {
 		return nil, err
@@ -85,11 +84,26 @@ func freeAddress() (string, error) {
 	return l.Addr().String(), l.Close()
 }
 
+func (s *Server) client() (*minio.Client, error) {
+	return minio.New(strings.TrimPrefix(s.URL, "http://"), &minio.Options{
+		Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: region, MaxRetries: 1,
+	})
+}
+
+// PutInParts stores body as the aws CLI does: in parts of 8 MiB, ten at a time.
+func (s *Server) PutInParts(ctx context.Context, bucket, key string, body []byte) error {
+	client, err := s.client()
+	if err != nil {
+		return err
+	}
+	_, err = client.PutObject(ctx, bucket, key, bytes.NewReader(body), int64(len(body)),
+		minio.PutObjectOptions{PartSize: 8 << 20, NumThreads: 10, DisableContentSha256: true})
+	return err
+}
+
 // MakeBucket creates a bucket that everyone can read and write, as soon as the server allows it.
 func (s *Server) MakeBucket(ctx context.Context, name string) error {
-	client, err := minio.New(strings.TrimPrefix(s.URL, "http://"), &minio.Options{
-		Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: "us-east-1", MaxRetries: 1,
-	})
+	client, err := s.client()
 	if err != nil {
 		return err
 	}

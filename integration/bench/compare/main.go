@@ -2,7 +2,7 @@
 // the machine does affects all of them alike. For each it prints the median of the operations
 // per second and of the processor time of an operation, and how both relate to the first server.
 //
-//	compare [-get] [-large] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone bin/minio bin/weed …
+//	compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone bin/minio bin/weed …
 //	compare -cluster old/bin bin
 //
 // In the first form each server is one process with one copy (see bench.StartStore), and the job
@@ -29,8 +29,8 @@ import (
 
 // job is a kind of load to measure.
 type job struct {
-	get, list     bool
-	size, callers int
+	get, list, parts, delete bool
+	size, callers            int
 }
 
 // listed is the number of keys in a page of a listing.
@@ -44,6 +44,10 @@ func (j job) String() string {
 	method := http.MethodPut
 	if j.get {
 		method = http.MethodGet
+	} else if j.parts {
+		method = "Multipart upload"
+	} else if j.delete {
+		method = "PUT and DELETE"
 	}
 	return fmt.Sprintf("%s of %s, %d at a time", method, humanize.IBytes(uint64(j.size)), j.callers)
 }
@@ -60,6 +64,8 @@ func main() {
 	length := flag.Duration("time", 2*time.Second, "length of a measurement")
 	get := flag.Bool("get", false, "read objects instead of writing them")
 	large := flag.Bool("large", false, "objects of 64 MiB by one caller")
+	parts := flag.Bool("parts", false, "like -large, as multipart uploads")
+	remove := flag.Bool("delete", false, "delete each object after writing it")
 	list := flag.Bool("list", false, "list pages of 1,000 keys")
 	callers := flag.Int("callers", 0, "requests at a time; 0: the usual number for the job")
 	folders := flag.Int("folders", 1, "folders of each server, as for several disks")
@@ -68,9 +74,9 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	jobs := []job{{get: *get, size: bench.Small, callers: 32}}
+	jobs := []job{{get: *get, parts: *parts, delete: *remove, size: bench.Small, callers: 32}}
 	start := func(ctx context.Context, binary string) (*store, error) { return startStore(ctx, binary, *folders) }
-	if *large {
+	if *large || *parts {
 		jobs[0].size, jobs[0].callers = bench.Large, 1
 	}
 	if *list {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,13 +14,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/bench"
 )
 
+// bucket has all the objects.
+const bucket = "compare"
+
 // store is a running server, or a cluster of them.
 type store struct {
-	path string
-	url  string // of the bucket
-	pids []int
-	stop func()
-	next map[int]int64 // by object size: the number of the next key
+	path   string
+	server *bench.Server
+	pids   []int
+	stop   func()
+	next   map[int]int64 // by object size: the number of the next key
 }
 
 func startStore(ctx context.Context, binary string, folders int) (*store, error) {
@@ -31,11 +35,11 @@ func startStore(ctx context.Context, binary string, folders int) (*store, error)
 }
 
 func newStore(ctx context.Context, path string, server *bench.Server, pids []int, stop func()) (*store, error) {
-	if err := server.MakeBucket(ctx, "compare"); err != nil {
+	if err := server.MakeBucket(ctx, bucket); err != nil {
 		stop()
 		return nil, err
 	}
-	return &store{path: path, url: server.URL + "/compare/", pids: pids, stop: stop, next: map[int]int64{}}, nil
+	return &store{path: path, server: server, pids: pids, stop: stop, next: map[int]int64{}}, nil
 }
 
 // startCluster starts a cluster on a new directory, which stop removes. programs is the directory
@@ -81,12 +85,18 @@ func keysOf(size int) int64 {
 
 func (s *store) key(size int, n int64) string { return fmt.Sprintf("%d/%d", size, n) }
 
+func (s *store) load(callers int) *bench.Load {
+	load := bench.NewLoad(s.server.URL+"/"+bucket+"/", callers)
+	load.Signed = true
+	return load
+}
+
 // prepare writes the keys that a job reads.
 func (s *store) prepare(ctx context.Context, j job) error {
 	if s.next[j.size] > 0 {
 		return nil
 	}
-	load, body := bench.NewLoad(s.url, 1), make([]byte, j.size)
+	load, body := s.load(1), make([]byte, j.size)
 	defer load.Client.CloseIdleConnections()
 	for n := range keysOf(j.size) {
 		if err := load.Put(ctx, s.key(j.size, n), body); err != nil {
@@ -99,7 +109,7 @@ func (s *store) prepare(ctx context.Context, j job) error {
 
 // measure does a job for a while and adds the result to r.
 func (s *store) measure(ctx context.Context, length time.Duration, j job, r *result) error {
-	load, body, keys := bench.NewLoad(s.url, j.callers), make([]byte, j.size), keysOf(j.size)
+	load, body, keys := s.load(j.callers), make([]byte, j.size), keysOf(j.size)
 	defer load.Client.CloseIdleConnections()
 	do := func(ctx context.Context, n int64) error {
 		n += s.next[j.size]
@@ -109,6 +119,15 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 		return load.Put(ctx, s.key(j.size, n), body)
 	}
 	switch {
+	case j.parts:
+		do = func(ctx context.Context, n int64) error {
+			return s.server.PutInParts(ctx, bucket, s.key(j.size, n%keys), body)
+		}
+	case j.delete:
+		do = func(ctx context.Context, n int64) error {
+			key := s.key(j.size, n+s.next[j.size])
+			return cmp.Or(load.Put(ctx, key, body), load.Delete(ctx, key))
+		}
 	case j.list:
 		do = func(ctx context.Context, _ int64) error {
 			return load.Get(ctx, fmt.Sprintf("?list-type=2&max-keys=%d", listed), listed)

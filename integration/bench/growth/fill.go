@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -34,8 +36,7 @@ func fill(ctx context.Context, dir string, from, to int) error {
 	for range writers {
 		g.Go(func() error {
 			for n := int(next.Add(1) - 1); n < to; n = int(next.Add(1) - 1) {
-				ref := client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: keyName(n)}
-				if _, err := c.Client().PutObject(ctx, ref, new(bytes.Reader), client.PutOptions{Finish: empty}); err != nil {
+				if err := putEmpty(ctx, c.Client(), keyName(n)); err != nil {
 					return err
 				}
 			}
@@ -43,6 +44,18 @@ func fill(ctx context.Context, dir string, from, to int) error {
 		})
 	}
 	return errors.Join(g.Wait(), c.Close())
+}
+
+// putEmpty writes an empty object. It tries three times, so that a stall of the machine does not end hours of work.
+func putEmpty(ctx context.Context, c *client.Client, key string) (err error) {
+	ref := client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: key}
+	for range 3 {
+		if _, err = c.PutObject(ctx, ref, new(bytes.Reader), client.PutOptions{Finish: empty}); err == nil {
+			return nil
+		}
+		fmt.Fprintln(os.Stderr, "growth:", err)
+	}
+	return err
 }
 
 // empty returns the properties of an empty body.

@@ -3,7 +3,8 @@
 // prints a table, and plots the processor time of the requests, which other work on the machine
 // hardly changes.
 //
-//	growth [-ozone bin/ozone] [-keys 10000,100000,1000000,10000000] [-time 3s] [-dir DIR] [-plot growth.svg]
+//	growth [-ozone bin/ozone] [-keys 10000,100000,1000000,10000000,100000000]
+//	       [-time 3s] [-dir DIR] [-plot growth.svg]
 package main
 
 import (
@@ -47,7 +48,7 @@ type cost struct {
 
 func main() {
 	ozone := flag.String("ozone", "bin/ozone", "the ozone binary")
-	keys := flag.String("keys", "10000,100000,1000000,10000000", "numbers of keys, in ascending order")
+	keys := flag.String("keys", "10000,100000,1000000,10000000,100000000", "numbers of keys, in ascending order")
 	length := flag.Duration("time", 3*time.Second, "length of each measurement; the median of three counts")
 	parent := flag.String("dir", "", "where the data goes (default: the directory for temporary files)")
 	plot := flag.String("plot", "", "SVG file to write")
