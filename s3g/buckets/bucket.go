@@ -186,6 +186,9 @@ func (s *Service) HeadBucket(w http.ResponseWriter, r *request.Request, b client
 	h := w.Header()
 	h["X-Amz-Bucket-Region"] = []string{s.access.RegionOf(b)}
 	h["X-Amz-Access-Point-Alias"] = []string{"false"}
+	if b.History != nil && b.History.ForkedFrom != "" { // not its source, of which the caller may know nothing
+		h["X-Amz-Forked"] = request.TrueValue
+	}
 	h["Content-Type"] = request.XMLType
 	w.WriteHeader(http.StatusOK)
 	return nil

@@ -60,7 +60,9 @@ func WriteCondition(h http.Header) (client.Condition, error) {
 // DeleteCondition reads If-Match and the conditions on size and date (to the second), which AWS
 // offers only for directory buckets.
 func DeleteCondition(h http.Header) (c client.Condition, err error) {
-	if v := h["If-Match"]; v != nil {
+	if v := h["If-Match"]; len(v) == 1 && v[0] == `""` { // only delete markers have an empty ETag
+		c.IfMatch = []string{""}
+	} else if v != nil {
 		if c.IfMatch = Etags(v); len(c.IfMatch) != 1 {
 			return c, s3err.InvalidRequest.With("If-Match must be one entity tag")
 		}

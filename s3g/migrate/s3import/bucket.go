@@ -7,11 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // bucketImport compares one bucket, in one pass.
@@ -35,6 +38,20 @@ type bucketImport struct {
 
 func (b *bucketImport) difference(kind string) Difference {
 	return Difference{Kind: kind, Subject: "bucket " + printable(b.name), Bucket: b.name}
+}
+
+// keepFork reports whether the destination's bucket is a fork, which an import leaves alone. A client has made it, but
+// its objects look like copies if those of its source are.
+func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
+	h, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
+	if s3client.Status(err) == http.StatusNotFound {
+		return false, nil
+	} else if err != nil || h.Get("X-Amz-Forked") == "" {
+		return false, err
+	}
+	d := b.difference(Kept)
+	d.Reason = "it is a fork"
+	return true, b.found(ctx, d, nil)
 }
 
 // prepare compares what must be there before the first object, so that clients can use the bucket while it is copied.
@@ -190,8 +207,7 @@ func (b *bucketImport) find(ctx context.Context, key string) (source, here []ver
 	return source, here, err
 }
 
-// extraBuckets handles the buckets that only the destination has. To remove one, it deletes the copies in it; what
-// clients have written stays, and then the bucket too.
+// extraBuckets handles the buckets that only the destination has.
 func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
 	buckets, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
@@ -202,18 +218,26 @@ func (im *importer) extraBuckets(ctx context.Context, atSource []string) error {
 			continue
 		}
 		b := &bucketImport{importer: im, name: bucket.Name, versioned: true, gone: true}
-		hidden, err := im.from.Core.BucketExists(ctx, b.name) // its list may show only some buckets
-		if err == nil && !hidden {
-			err = b.found(ctx, b.difference(Extra), func() error {
-				if err := b.compareObjects(ctx); err != nil {
-					return err
-				}
-				return b.to.Core.RemoveBucket(ctx, b.name)
-			})
-		}
-		if err := im.unchecked(ctx, b.difference(""), err); err != nil {
+		if err := im.unchecked(ctx, b.difference(""), b.notAtSource(ctx)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// notAtSource handles a bucket that the source does not list. To remove it, it deletes the copies in it; what clients
+// have written stays, and then the bucket too.
+func (b *bucketImport) notAtSource(ctx context.Context) error {
+	if fork, err := b.keepFork(ctx); fork || err != nil {
+		return err
+	}
+	if hidden, err := b.from.Core.BucketExists(ctx, b.name); hidden || err != nil { // its list may omit buckets
+		return err
+	}
+	return b.found(ctx, b.difference(Extra), func() error {
+		if err := b.compareObjects(ctx); err != nil {
+			return err
+		}
+		return b.to.Core.RemoveBucket(ctx, b.name)
+	})
 }

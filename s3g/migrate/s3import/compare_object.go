@@ -57,12 +57,12 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 	return b.unchecked(ctx, o.difference("", version{}), err)
 }
 
-// difference returns a difference of a version.
+// difference returns a difference of a version. It omits the id "null" where that version is the whole object.
 func (o *objectImport) difference(kind string, v version, what ...string) Difference {
 	subject := "object " + printable(o.name+"/"+o.key)
 	if v.marker {
 		subject += " (delete marker " + v.id + ")"
-	} else if v.id != "" && (o.versioned || v.id != "null") {
+	} else if v.id != "" && (v.id != "null" || (o.versioned && !o.gone) || len(o.here) > 1) {
 		subject += " (version " + v.id + ")"
 	}
 	return Difference{Kind: kind, Subject: subject, Reason: strings.Join(what, ", "), Bucket: o.name}
@@ -295,9 +295,9 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 // Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
 func (o *objectImport) remove(ctx context.Context, v version, have *properties) error {
 	r := request{Method: http.MethodDelete, Bucket: o.name, Key: o.key, Query: v.query(), Header: http.Header{}}
-	if !v.marker { // a client may replace it meanwhile
-		r.Header.Set("If-Match", quoted(v.etag))
-	}
+	// A client may replace the null version meanwhile, even by one with the same ETag. That of a marker is empty.
+	r.Header.Set("If-Match", quoted(v.etag))
+	r.Header.Set("X-Amz-If-Match-Last-Modified-Time", have.modified)
 	if o.Overwrite && have.retention.mode == minio.Governance {
 		r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}

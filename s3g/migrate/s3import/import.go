@@ -182,9 +182,13 @@ func (im *importer) compareBuckets(ctx context.Context, names []string) error {
 	var prepared []*bucketImport
 	for _, name := range names {
 		b := &bucketImport{importer: im, name: name}
-		if err := b.prepare(ctx); err == nil {
-			prepared = append(prepared, b)
-		} else if err := im.unchecked(ctx, b.difference(""), err); err != nil {
+		fork, err := b.keepFork(ctx)
+		if err == nil && !fork {
+			if err = b.prepare(ctx); err == nil {
+				prepared = append(prepared, b)
+			}
+		}
+		if err := im.unchecked(ctx, b.difference(""), err); err != nil {
 			return err
 		}
 	}

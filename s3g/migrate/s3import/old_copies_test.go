@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // A bucket is removed and created again without versions. None of its copies may stay readable as an older version.
@@ -104,6 +106,86 @@ func TestNameIsReused(t *testing.T) {
 		zipped, err := users.Zip()
 		if err = errors.Join(err, s3import.Exported(t.Context(), zipped, o, new(s3import.Progress))); err != nil {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// The objects of a fork look like copies, but a client has made it. That holds even if the source gets its name.
+func TestForkIsKept(t *testing.T) {
+	s := newStores(t)
+	s.makeBucket("bkt", false)
+	put(t, s.from, "bkt", "k", "x", minio.PutObjectOptions{})
+	s.must()
+	r, _ := http.NewRequestWithContext(t.Context(), "PUT", s.options.To.URL+"/fork", nil)
+	r.Header.Set("X-Amz-Fork-Source", "bkt")
+	s3gtest.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, s3gtest.SHA256(""))
+	response, err := http.DefaultClient.Do(r)
+	if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
+		t.Fatal(response, err)
+	}
+	s.options.Delete, s.options.Overwrite = true, true
+	s.differs("kept bucket fork: it is a fork")
+	s.makeBucket("fork", false)
+	s.differs("kept bucket fork: it is a fork")
+	s.options.Accept = []string{"kept bucket fork"}
+	s.must()
+	if left := listing(t, s.to, "fork"); len(left) != 1 {
+		t.Errorf("left: %q", left)
+	}
+}
+
+// A client replaces a null version just before the import deletes it. Its object is empty, like the copy and the marker.
+func TestWriteBeforeDeletion(t *testing.T) {
+	for _, marker := range []bool{true, false} {
+		s, ctx := newStores(t), t.Context()
+		s.makeBucket("bkt", true)
+		err := s.from.SuspendVersioning(ctx, "bkt")
+		date := minio.AdvancedPutOptions{SourceMTime: time.Now().Add(-time.Hour), ReplicationRequest: true}
+		for _, key := range []string{"raced", "unraced"} {
+			put(t, s.from, "bkt", key, "", minio.PutObjectOptions{Internal: date})
+			if marker {
+				err = errors.Join(err, s.from.RemoveObject(ctx, "bkt", key, minio.RemoveObjectOptions{}))
+			}
+		}
+		s.must()
+		for _, key := range []string{"raced", "unraced"} {
+			err = errors.Join(err, s.from.RemoveObject(ctx, "bkt", key, minio.RemoveObjectOptions{VersionID: "null"}))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.options.To.URL = proxy(t, s.options.To.URL, func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.Method == http.MethodDelete && r.URL.Path == "/bkt/raced" {
+				if err := s.to.SuspendVersioning(ctx, "bkt"); err != nil { // the import enables it while it copies
+					t.Error(err)
+				}
+				put(t, s.to, "bkt", "raced", "", minio.PutObjectOptions{})
+			}
+			return false
+		})
+		s.options.Delete = true
+		s.differs("deleted object bkt/unraced", "kept object bkt/raced (version null)")
+	}
+}
+
+// A line names the null version if the key has others, and not in a bucket that never had versions.
+func TestNullVersionIsNamed(t *testing.T) {
+	s, ctx := newStores(t), t.Context()
+	for _, bucket := range []string{"bkt", "gone"} {
+		s.makeBucket(bucket, false)
+		put(t, s.from, bucket, "k", "copy", minio.PutObjectOptions{})
+	}
+	s.must()
+	if err := errors.Join(s.to.EnableVersioning(ctx, "bkt"), s.from.RemoveObject(ctx, "bkt", "k", minio.RemoveObjectOptions{}),
+		s.from.RemoveObject(ctx, "gone", "k", minio.RemoveObjectOptions{}), s.from.RemoveBucket(ctx, "gone")); err != nil {
+		t.Fatal(err)
+	}
+	put(t, s.to, "bkt", "k", "a client's", minio.PutObjectOptions{})
+	s.options.Delete, s.options.Accept = true, []string{"kept *"}
+	s.must()
+	for _, want := range []string{"deleted object bkt/k (version null)", "deleted object gone/k"} {
+		if !slices.Contains(s.problems, want) {
+			t.Errorf("no %q in %q", want, s.problems)
 		}
 	}
 }

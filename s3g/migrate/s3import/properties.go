@@ -28,7 +28,8 @@ type properties struct {
 	tagged    bool // the store says that there are tags
 	retention retention
 	legalHold bool
-	replica   bool // an import or a replication has written the version, not a client
+	replica   bool   // an import or a replication has written the version, not a client
+	modified  string // the header Last-Modified, for conditions
 }
 
 // checksum is a checksum of the content. Its value ends with -N if it is one of the checksums of N parts.
@@ -72,6 +73,7 @@ func propertiesOf(h http.Header) properties {
 	p := properties{
 		fixed: http.Header{}, tagged: cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0",
 		legalHold: h.Get(legalHold) == "ON", replica: h.Get("X-Amz-Replication-Status") == "REPLICA",
+		modified: h.Get("Last-Modified"),
 	}
 	for name, values := range h {
 		if strings.HasPrefix(name, metadataPrefix) || (slices.Contains(fixedHeaders, name) && values[0] != "") {
