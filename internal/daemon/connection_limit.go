@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"container/list"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -54,7 +53,7 @@ func (c *Connections) Changed(conn net.Conn, state http.ConnState) {
 // cut closes a connection without TLS's close message, which may wait for a client that does not
 // read. This would block the caller, which is the loop that accepts connections.
 func cut(conn net.Conn) {
-	if t, ok := conn.(*tls.Conn); ok {
+	if t, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = t.NetConn()
 	}
 	_ = conn.Close() // it is closed even after an error

@@ -76,10 +76,7 @@ type connKey struct{}
 
 // withConn is http.Server.ConnContext: it lets startRequest find the connection.
 func withConn(ctx context.Context, c net.Conn) context.Context {
-	if c, ok := c.(*conn); ok {
-		return context.WithValue(ctx, connKey{}, c)
-	}
-	return ctx
+	return context.WithValue(ctx, connKey{}, c)
 }
 
 // startRequest calls next. From then on, everything written to the connection belongs to the
@@ -87,11 +84,16 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 // ends with the response (RFC 9112, section 6.1).
 func startRequest(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+		var head *framing
+		switch c := r.Context().Value(connKey{}).(type) {
+		case *conn:
 			c.unhandled.Store(false)
-			if c.plain && c.framing.ambiguous(r) {
-				w.Header()["Connection"] = []string{"close"}
-			}
+			head = &c.framing
+		case *tlsConn:
+			head = &c.framing
+		}
+		if head != nil && head.ambiguous(r) {
+			w.Header()["Connection"] = []string{"close"}
 		}
 		next.ServeHTTP(w, r)
 	})

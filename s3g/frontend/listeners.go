@@ -43,21 +43,26 @@ func Open(cfg Config, a *Admission, h http.Handler, shed func(), log zerolog.Log
 			refuse(c)
 		}
 	})
-	h = limitTrailers(h)
-	s.plain, s.tls = s.httpServer(startRequest(h)), s.httpServer(closeAfterChunks(h))
-	s.plain.ConnContext = withConn
-	s.plain.ConnState = func(c net.Conn, state http.ConnState) {
-		if c, ok := c.(*conn); ok && state == http.StateIdle {
-			c.expectRequest()
-		}
-		s.connections.Changed(c, state)
-	}
-	s.tls.ConnState = s.connections.Changed
+	h = startRequest(limitTrailers(h))
+	s.plain, s.tls = s.httpServer(h), s.httpServer(h)
 	if err := s.listenAll(); err != nil {
 		_ = s.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// connChanged is http.Server.ConnState.
+func (s *Server) connChanged(c net.Conn, state http.ConnState) {
+	if state == http.StateIdle {
+		switch c := c.(type) {
+		case *conn:
+			c.expectRequest()
+		case *tlsConn:
+			c.framing.reset()
+		}
+	}
+	s.connections.Changed(c, state)
 }
 
 // connectionLimit returns the largest number of S3 connections: the configured one, or what
@@ -82,6 +87,8 @@ const (
 func (s *Server) httpServer(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           h,
+		ConnContext:       withConn,
+		ConnState:         s.connChanged,
 		ReadHeaderTimeout: s.cfg.ReadHeaderTimeout,
 		IdleTimeout:       s.cfg.IdleTimeout,
 		MaxHeaderBytes:    s.cfg.MaxHeaderBytes,
@@ -114,8 +121,7 @@ func (s *Server) listenAll() (err error) {
 		}
 		s.tls.TLSConfig = s.certificates.config()
 		if !s.cfg.HTTP2 {
-			s.tls.TLSConfig.NextProtos, s.tls.Protocols = []string{"http/1.1"}, new(http.Protocols)
-			s.tls.Protocols.SetHTTP1(true)
+			s.tls.TLSConfig.NextProtos = []string{"http/1.1"}
 		}
 		if s.httpsAddr, err = s.listen(s.tls, s.cfg.HTTPSAddress); err != nil {
 			return err
@@ -139,16 +145,12 @@ func (s *Server) listen(h *http.Server, addr string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("s3g: %w", err)
 	}
-	watched := &listener{TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain,
-		linger: s.linger}
+	l = &listener{TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger}
+	if h == s.tls {
+		l = tlsListener{l, h}
+	}
 	s.listeners.Go(func() {
-		var err error
-		if h == s.tls {
-			err = h.ServeTLS(watched, "", "")
-		} else {
-			err = h.Serve(watched)
-		}
-		if !errors.Is(err, http.ErrServerClosed) {
+		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.log.Error().Err(err).Str("address", addr).Msg("S3 listener failed")
 		}
 	})

@@ -69,18 +69,3 @@ func (f *framing) ambiguous(r *http.Request) bool {
 	chunked := len(r.TransferEncoding) > 0
 	return (chunked && (f.length || !f.encoding || !f.complete)) || (f.encoding && !chunked)
 }
-
-// closeAfterChunks is startRequest for TLS, where only net/http sees the head. So every request that could have an
-// ambiguous length ends its connection. The exception are the uploads of AWS's SDKs, which are chunked by default and
-// would need a handshake each, if no proxy has left a header.
-func closeAfterChunks(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := r.Header
-		direct := h["X-Amz-Trailer"] != nil && h["X-Forwarded-For"] == nil && h["X-Real-Ip"] == nil &&
-			h["Forwarded"] == nil && h["Via"] == nil
-		if !r.ProtoAtLeast(1, 1) || (len(r.TransferEncoding) > 0 && !direct) {
-			w.Header()["Connection"] = []string{"close"}
-		}
-		next.ServeHTTP(w, r)
-	})
-}

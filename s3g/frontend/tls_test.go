@@ -1,6 +1,7 @@
 package frontend_test
 
 import (
+	"bufio"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -250,12 +251,15 @@ func TestAmbiguousLengthClosesTLS(t *testing.T) {
 		"HTTP/1.1\r\nContent-Length: 70\r\nX-Amz-Trailer: x\r\nVia: proxy\r\n" + chunks: 1,
 		"HTTP/1.0\r\nConnection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n":      1,
 		"HTTP/1.1\r\nX-Amz-Trailer: x\r\n" + chunks:                                     2,
+		"HTTP/1.1\r\nContent-Length: 70\r\nX-Amz-Trailer: x\r\n" + chunks:               1,
+		"HTTP/1.1\r\nVia: proxy\r\n" + chunks:                                           2,
 		"HTTP/1.1\r\nContent-Length: 0\r\n\r\n":                                         2,
 	} {
 		c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
 		if err != nil {
 			t.Fatal(err)
 		}
+		exchange(t, c, bufio.NewReader(c), "GET /minio/health/live HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		_, _ = io.WriteString(c, "GET /minio/health/live "+strings.Replace(first, "\r\n", "\r\nHost: localhost\r\n", 1)+next)
 		if got, _ := io.ReadAll(c); strings.Count(string(got), "HTTP/1.") != want {
 			t.Errorf("%q: want %d responses: %s", first, want, got)

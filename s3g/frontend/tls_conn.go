@@ -1,0 +1,86 @@
+package frontend
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+// tlsListener returns a tlsConn for each connection.
+type tlsListener struct {
+	net.Listener
+	server *http.Server
+}
+
+func (l tlsListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &tlsConn{Conn: tls.Server(c, l.server.TLSConfig), server: l.server}, nil
+}
+
+// tlsConn is a connection with TLS that sees the heads of its requests. With a *tls.Conn, only net/http would.
+type tlsConn struct {
+	*tls.Conn
+	server     *http.Server
+	framing    framing     // of the current request
+	handedOver atomic.Bool // the server has Conn as a connection of its own
+}
+
+// Read reads from the client.
+func (c *tlsConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.framing.scan(p[:n])
+	return n, err
+}
+
+// ConnectionState performs the handshake: net/http calls it first, in the goroutine of the connection. It speaks
+// HTTP/2, whose lengths are never ambiguous, only on a *tls.Conn, so such a connection is given to it again.
+func (c *tlsConn) ConnectionState() tls.ConnectionState {
+	if limit := c.server.ReadHeaderTimeout; limit > 0 {
+		_ = c.SetDeadline(time.Now().Add(limit)) // the handshake fails after an error
+	}
+	if err := c.Handshake(); err != nil {
+		if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && e.Conn != nil {
+			_, _ = io.WriteString(e.Conn,
+				"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
+		}
+		c.server.ErrorLog.Printf("TLS handshake error from %s: %v", c.RemoteAddr(), err)
+		panic(http.ErrAbortHandler)
+	}
+	_ = c.SetDeadline(time.Time{})
+	state := c.Conn.ConnectionState()
+	if state.NegotiatedProtocol == "h2" {
+		c.server.ConnState(c, http.StateClosed) // so that it does not count twice
+		_ = c.server.Serve(handOver{c})         // it returns after Accept, or at once if the server is closing
+		panic(http.ErrAbortHandler)
+	}
+	return state
+}
+
+// Close closes the connection unless it has been handed over.
+func (c *tlsConn) Close() error {
+	if c.handedOver.Load() {
+		return nil
+	}
+	return c.Conn.Close()
+}
+
+// handOver is a listener with one connection.
+type handOver struct{ c *tlsConn }
+
+func (h handOver) Accept() (net.Conn, error) {
+	if h.c.handedOver.Swap(true) {
+		return nil, net.ErrClosed
+	}
+	return h.c.Conn, nil
+}
+
+func (handOver) Close() error { return nil }
+
+func (h handOver) Addr() net.Addr { return h.c.LocalAddr() }
