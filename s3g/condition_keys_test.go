@@ -115,3 +115,22 @@ func TestTagsOfAnyCase(t *testing.T) {
 	w.ok("alice", "PUT /bucket/k", "", "x-amz-tagging", "SECRET=no&Secret=no")
 	w.ok("bob", "GET /bucket/k", "")
 }
+
+// A second tag whose key differs only in case neither turns off a Deny with a variable, nor selects its default.
+func TestTagVariableOfAnyCase(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	for key, tags := range map[string]string{"bob": "who=bob", "eve": "who=eve", "both": "who=bob&Who=eve", "others": "who=ann&Who=eve"} {
+		w.ok("alice", "PUT /bucket/"+key, "x", "x-amz-tagging", tags)
+	}
+	w.ok("alice", "PUT /bucket?policy", deny("s3:GetObject", "bucket/*", `{"StringEquals":{"aws:username":"${s3:ExistingObjectTag/who}"}}`))
+	w.ok("bob", "GET /bucket/eve", "")
+	w.ok("bob", "GET /bucket/others", "")
+	w.denied("bob", "GET /bucket/bob", "")
+	w.denied("bob", "GET /bucket/both", "")
+	w.ok("alice", "PUT /bucket?policy", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"bob"},"Action":"s3:GetObject",
+		"Resource":"arn:aws:s3:::bucket/*","Condition":{"StringEquals":{"aws:username":"${s3:ExistingObjectTag/who, 'bob'}"}}}}`)
+	w.ok("bob", "GET /bucket/bob", "")
+	w.denied("bob", "GET /bucket/both", "")
+	w.denied("bob", "GET /bucket/others", "")
+}

@@ -28,6 +28,8 @@ func (k *ConditionKeys) onMinIO(name string) []string {
 			id = ofSource
 		}
 		return []string{id}
+	case strings.HasPrefix(name, "s3:existingobjecttag/"), strings.HasPrefix(name, "s3:requestobjecttag"):
+		return ofTagsOnMinIO(k.tagsOnMinIO(), name)
 	case name == "aws:groups", r.Op == "PostObject": // only identity providers tell MinIO the groups
 		return nil
 	case strings.HasPrefix(name, "s3:object-lock-") && r.Op == "PutObjectRetention":
@@ -36,46 +38,63 @@ func (k *ConditionKeys) onMinIO(name string) []string {
 		return nil
 	case strings.HasPrefix(name, "s3:object-lock-"):
 		return header(r.Header, "x-amz-"+name[3:])
-	case strings.HasPrefix(name, "s3:x-amz-"):
-		return header(r.Header, name[3:])
 	}
-	return ofTagsOnMinIO(k.tagsOnMinIO(), name)
+	return header(r.Header, name[3:])
 }
 
-// tagsOnMinIO returns the one set of tags that MinIO has for all three keys about tags.
+// tagsOnMinIO returns the one set of tags that MinIO has for all three keys about tags. Unless the operation has
+// others, these are the tags in the header, even if it ignores them.
 func (k *ConditionKeys) tagsOnMinIO() map[string]string {
-	switch op := k.R.Op; {
-	case op == "CopyObject": // not those of the source
-		return (&ConditionKeys{R: k.R}).newTags()
-	case slices.Contains(operationsWith("s3:requestobjecttag"), op):
-		return k.newTags()
-	case k.object != nil && op != "GetObjectAttributes" && op != "UploadPartCopy":
-		return k.object.Meta.Tags
+	tags := k.tagsInUse()
+	if k.R.Op == "PostObject" || (len(tags) == 0 && k.R.Op != "PutObjectTagging") {
+		tags, _ = request.TagsFromHeader(k.R.Header) // MinIO ignores invalid ones too
 	}
-	return nil
+	return tags
 }
 
-// realTags is tagsOnMinIO with the tags of the existing object, if the key is about these.
+// tagsInUse returns the tags that the request names and writes, or those of the object if MinIO reads them before it
+// decides. Operations that MinIO lacks count as GetObject.
+func (k *ConditionKeys) tagsInUse() map[string]string {
+	switch k.R.Op {
+	case "CopyObject": // not those of the source
+		return (&ConditionKeys{R: k.R}).newTags()
+	case "PutObject", "PostObject", "CreateMultipartUpload", "PutObjectTagging":
+		return k.newTags()
+	case "GetObjectAttributes", "UploadPartCopy", "SelectObjectContent", "GetObjectAcl", "PutObjectAcl",
+		"GetObjectLegalHold", "PutObjectLegalHold", "GetObjectRetention", "PutObjectRetention":
+		return nil
+	}
+	if k.object == nil {
+		return nil
+	}
+	return k.object.Meta.Tags
+}
+
+// realTags is tagsInUse with the tags of the existing object, if the key is about these.
 func (k *ConditionKeys) realTags(name string) map[string]string {
 	if k.object != nil && strings.HasPrefix(name, "s3:existingobjecttag/") {
 		return k.object.Meta.Tags
 	}
-	return k.tagsOnMinIO()
+	return k.tagsInUse()
 }
 
 // ofTagsOnMinIO returns the values of a key about tags. MinIO compares the names of tags with their case, after it has
 // cleaned them like paths.
 func ofTagsOnMinIO(tags map[string]string, name string) (values []string) {
-	prefix, _, ofOne := strings.Cut(name, "/")
+	kind, tag, ofOne := strings.Cut(name, "/")
 	if !ofOne {
 		return slices.Sorted(maps.Keys(tags))
 	}
+	prefix := "RequestObjectTag/"
+	if kind == "s3:existingobjecttag" {
+		prefix = "ExistingObjectTag/"
+	}
 	for k, v := range tags {
-		cleaned := path.Join(prefix, k)
+		cleaned := path.Clean(prefix + k)
 		if strings.HasSuffix(k, "/") {
 			cleaned += "/"
 		}
-		if cleaned == name {
+		if cleaned == prefix+tag {
 			values = append(values, v)
 		}
 	}

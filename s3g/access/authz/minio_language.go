@@ -200,8 +200,8 @@ func variablesOnMinIO(patterns []pattern) error {
 // of the request for those of the existing object. So an Allow must hold for both values, and a Deny for one.
 func (c *condition) holdsOnMinIO(q *Question, allow bool) bool {
 	holds := c.holdsFor(q.ConditionKeys.Values(c.minioKey), q, allow)
-	noObject := stem(c.key) == existingTag && (q.Object == nil || q.Object.New)
-	if holds == allow && c.realKey != "" && !noObject {
+	isNew := stem(c.key) == existingTag && q.Object != nil && q.Object.New
+	if holds == allow && c.realKey != "" && !isNew {
 		return c.holdsFor(q.ConditionKeys.Values(c.realKey), q, allow)
 	}
 	return holds

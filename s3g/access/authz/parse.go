@@ -142,6 +142,7 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 	if l.minio {
 		return s, variablesOnMinIO(s.resources)
 	}
+	s.findTagVariables()
 	return s, s.applies(l.bucket)
 }
 

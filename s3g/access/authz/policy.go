@@ -25,6 +25,7 @@ type statement struct {
 	wholeARN     bool      // resources are complete ARNs
 	notResource  bool
 	conditions   []condition
+	tagVariables []string // the names of its variables that stand for tags
 }
 
 // name returns the name of the statement for the reason of a decision.
@@ -43,9 +44,11 @@ func (s *statement) matches(q *Question) (bool, naming) {
 		}
 	}
 	how := s.naming(q)
-	switch {
+	switch name, values := s.ambiguousVariable(q); {
 	case how == notNamed:
 		return false, notNamed
+	case values != nil:
+		return s.matchesWith(q, name, values), how
 	case s.minio:
 		return s.appliesOnMinIO(q) && s.holds(q), how
 	case q.Alias != "" && s.hasOf(q, "admin:", q.Alias):

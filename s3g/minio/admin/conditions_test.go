@@ -54,12 +54,8 @@ func checkConditions(e *endpoint) {
 	}
 	var sets []policySet
 	for i, c := range cases {
-		const all = `"Action":["s3:*"],"Resource":["arn:aws:s3:::*"]`
-		statements := fmt.Sprintf(`{"Effect":%q,%s,"Condition":{%q:{%q:[%q]}}}`, c.effect, all, c.operator, c.key, c.value)
-		if c.effect == "Deny" {
-			statements += `,{"Effect":"Allow",` + all + `}`
-		}
-		sets = append(sets, policySet{Name: fmt.Sprint("user", i), User: policyWith(statements), Group: policyWith(statements)})
+		policy := conditionalPolicy(c.effect, c.operator, c.key, c.value)
+		sets = append(sets, policySet{Name: fmt.Sprint("user", i), User: policy, Group: policy})
 	}
 	e.must("PUT "+adminPath+"import-iam", exportOf(e.t, sets))
 	for i, c := range cases {
@@ -69,4 +65,14 @@ func checkConditions(e *endpoint) {
 			e.t.Errorf("%s %s %s: %s: %d %s", c.effect, c.operator, c.key, strings.Split(c.request, "&")[0], response.StatusCode, body)
 		}
 	}
+}
+
+// conditionalPolicy returns a policy that allows all of S3 if a condition holds, or with "Deny", unless it holds.
+func conditionalPolicy(effect, operator, key, value string) string {
+	const all = `"Action":["s3:*"],"Resource":["arn:aws:s3:::*"]`
+	statements := fmt.Sprintf(`{"Effect":%q,%s,"Condition":{%q:{%q:[%q]}}}`, effect, all, operator, key, value)
+	if effect == "Deny" {
+		statements += `,{"Effect":"Allow",` + all + `}`
+	}
+	return policyWith(statements)
 }

@@ -26,7 +26,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
-var record = flag.Bool("record", false, "write the answers of the MinIO in PATH to "+answersFile)
+var record = flag.Bool("record", false, "write the answers of the MinIO in PATH to testdata")
 
 const (
 	answersFile = "testdata/minio_answers.txt" // for each set: its checksum, and a bit for each probe that MinIO allows
