@@ -43,6 +43,8 @@ func TestScriptsAsWithBash(t *testing.T) {
 		`echo Ab,c | tr ',' '\n' | tr a-z A-Z; echo Ab | tr '[:upper:]' '[:lower:]'; echo 'a-1_b' | tr -dc a-z; echo xaab | tr -s a`: "AB C ab abxab",
 		`printf '10\n9\n9\n' | tee f | sort -nu; sort -r f; echo x | tee -a f; wc -l < f; wc -c f; echo a b | wc -w`:                 "9 10 9 9 10 x 4 9 f 2",
 		`dirname /a/b/; dirname a; dirname /a; dirname ./a/../b; dirname -- /; basename /a/b.txt .txt; basename a/`:                  "/a . / ./a/.. / b a",
+		`mkdir d; echo 'echo $(dirname "$0") ${0##*/}; (echo $0) & wait' > d/s; bash d/s`:                                            "d s d/s",
+		`mkdir d; cd d; p=$(realpath ../d/new) q=$(readlink -f .); echo ${p#$q} ${q##*/}; readlink . || realpath no/x; echo $?`:      "/new d 1",
 		`date +%F | wc -c; test $(date +%s) -gt 1700000000 && date -u +%Z%z%%; date | wc -w; sleep 0.01s; echo $?`:                   "11 UTC+0000% 6 0",
 		`mkdir -p d/e; chown -R $(id -u):$(id -g) d; echo $?; chown $(id -u) missing; echo $?; head --nothing; echo $?`:              "0 1 1",
 	} {

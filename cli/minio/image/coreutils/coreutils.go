@@ -24,8 +24,8 @@ var errUsage = errors.New("the program of this image does not understand these a
 func Run(name string, args []string) (code int, ok bool) {
 	define, ok := map[string]program{
 		"basename": basename, "chown": chown, "cut": cut, "date": date, "dirname": dirname, "env": env, "expr": expr,
-		"head": head, "id": id, "seq": seq, "sleep": sleep, "sort": sortLines, "tail": tail, "tee": tee,
-		"timeout": timeout, "tr": tr, "wc": wc,
+		"head": head, "id": id, "readlink": readlink, "realpath": realpath, "seq": seq, "sleep": sleep,
+		"sort": sortLines, "tail": tail, "tee": tee, "timeout": timeout, "tr": tr, "wc": wc,
 	}[name]
 	if !ok {
 		return 0, false

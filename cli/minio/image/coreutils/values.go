@@ -3,7 +3,9 @@ package coreutils
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -51,6 +53,37 @@ func dirname(*pflag.FlagSet) func([]string) error {
 		}
 		return dir, nil
 	})
+}
+
+func readlink(f *pflag.FlagSet) func([]string) error {
+	follow := f.BoolP("canonicalize", "f", false, "")
+	return prints(1, 1, func(args []string) (string, error) {
+		if *follow {
+			return resolve(args[0])
+		}
+		return os.Readlink(args[0])
+	})
+}
+
+func realpath(*pflag.FlagSet) func([]string) error {
+	return prints(1, 1, func(args []string) (string, error) { return resolve(args[0]) })
+}
+
+// resolve returns the absolute name of a file without links. Only its folder has to exist.
+func resolve(name string) (string, error) {
+	if !path.IsAbs(name) {
+		dir, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
+		name = dir + "/" + name // not cleaned, because ".." may follow a link
+	}
+	if _, err := os.Lstat(name); err == nil {
+		return filepath.EvalSymlinks(name)
+	}
+	dir, last := path.Split(strings.TrimRight(name, "/"))
+	dir, err := filepath.EvalSymlinks(dir)
+	return path.Join(dir, last), err
 }
 
 func date(f *pflag.FlagSet) func([]string) error {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"mvdan.cc/sh/v3/interp"
+	"mvdan.cc/sh/v3/syntax"
 )
 
 // This file has the features of bash that scripts for containers use and that the library lacks.
@@ -46,4 +47,17 @@ func (t *traps) call(_ context.Context, args []string) ([]string, error) {
 		return []string{"true"}, nil
 	}
 	return append(args[:2:2], rest...), nil
+}
+
+// keepName makes $0 the name of the script also in subshells, as in $(dirname "$0"), where the library forgets it.
+func keepName(program *syntax.File) {
+	const variable = "BASH_ARGV0"
+	for node := range syntax.Preorder(program) {
+		if p, ok := node.(*syntax.ParamExp); ok && p.Param != nil && p.Param.Value == "0" {
+			p.Param.Value = variable
+		}
+	}
+	name := &syntax.Word{Parts: []syntax.WordPart{&syntax.SglQuoted{Value: program.Name}}}
+	set := &syntax.CallExpr{Assigns: []*syntax.Assign{{Name: &syntax.Lit{Value: variable}, Value: name}}}
+	program.Stmts = slices.Insert(program.Stmts, 0, &syntax.Stmt{Cmd: set})
 }

@@ -100,6 +100,7 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 		fmt.Fprintln(os.Stderr, err)
 		return exitUsage
 	}
+	keepName(program)
 	var t traps
 	runner, err := newRunner(interp.Params(params...), interp.CallHandler(t.call))
 	if err != nil {
