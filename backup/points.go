@@ -7,10 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -92,7 +92,8 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 	return p, err == nil && p.Name() == name
 }
 
-// Points lists the points of a backup, the newest last. Those of a restored store follow all of its original.
+// Points lists the points of a backup, the newest last. Those of a restored store follow all of its original. If some
+// may be hidden, it returns the others and place.ErrHidden.
 func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 	files, err := at.List(ctx, pointsFolder)
 	for name, sizes := range files {
@@ -106,17 +107,40 @@ func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 	return points, err
 }
 
-// Shadows returns the files that have the name of a folder of points. MinIO does not list what is in such a folder, so
-// whoever can write to the bucket can hide points in this way, even locked ones.
-func Shadows(ctx context.Context, at *place.Place) (names []string, err error) {
-	files, err := at.Latest().List(ctx, strings.TrimSuffix(pointsFolder, "/"))
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		_, isChain := parsePoint(name+"/000000-"+string(stampOf(time.Time{})), 0)
-		if isChain || name+"/" == pointsFolder {
-			names = append(names, name)
+// Genuine returns the points without the files that only have the name of one, and why it has left those out. It reads
+// only those that could be somebody else's: a point is not if it alone has its number, and a later one follows it.
+func Genuine(ctx context.Context, at *place.Place, points []Point) (_ []Point, junk map[Point]error, _ error) {
+	var mu sync.Mutex
+	points, junk = slices.Clone(points), map[Point]error{}
+	for read, left := map[Point]bool{}, -1; len(points) != left; {
+		numbered := map[Point]int{}
+		for _, p := range points {
+			numbered[Point{chain: p.chain, number: p.number}]++
 		}
+		g, ctx := errgroup.WithContext(ctx)
+		g.SetLimit(parallel)
+		for _, p := range points {
+			alone := numbered[Point{chain: p.chain, number: p.number}] == 1
+			if read[p] || (alone && numbered[Point{chain: p.chain, number: p.number + 1}] > 0) {
+				continue
+			}
+			read[p] = true
+			g.Go(func() error {
+				_, err := at.Read(ctx, p.Name(), p.size, 0)
+				mu.Lock()
+				defer mu.Unlock()
+				if errors.Is(err, place.ErrDamaged) || errors.Is(err, place.ErrRefused) {
+					junk[p], err = err, nil
+				}
+				return err
+			})
+		}
+		if err := g.Wait(); err != nil {
+			return nil, nil, err
+		}
+		left, points = len(points), slices.DeleteFunc(points, func(p Point) bool { return junk[p] != nil })
 	}
-	return names, err
+	return points, junk, nil
 }
 
 // Loaded is a point with the files that it consists of.

@@ -268,7 +268,7 @@ func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 // at any time, and are left out.
 func (w *Writer) loadProgress(ctx context.Context) error {
 	files, err := w.at.List(ctx, progressFolder)
-	if err != nil {
+	if place.UnlessHidden(err) != nil {
 		return err
 	}
 	known := map[string]bool{}

@@ -99,7 +99,7 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 	}
 	points, err := Points(ctx, at)
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == name })
-	if err != nil || i < 0 {
+	if place.UnlessHidden(err) != nil || i < 0 {
 		return cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, name))
 	}
 	point, err := load(ctx, at, points, points[i])

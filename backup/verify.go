@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func (w *Writer) CheckDue() bool {
 }
 
 // Check verifies the newest point: that all its files exist, that its metadata can be
-// read, and a sample of its packs. If nothing is damaged, it prunes the backup.
+// read, and a sample of its packs. If nothing is damaged or hidden, it prunes the backup.
 func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	if w.last.Time.IsZero() {
 		return c, nil
@@ -52,12 +53,9 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	if c.MendedKeys, err = w.at.MendKey(ctx, w.last.Name()); err != nil {
 		return c, err
 	}
-	files, err := w.at.List(ctx, packsFolder)
-	if err != nil {
-		return c, err
-	}
-	points, err := Points(ctx, w.at)
-	if err != nil {
+	files, ofPacks := w.at.List(ctx, packsFolder)
+	points, ofPoints := Points(ctx, w.at)
+	if err := cmp.Or(place.UnlessHidden(ofPacks), place.UnlessHidden(ofPoints)); err != nil {
 		return c, err
 	}
 	newest, err := w.checkOwner(ctx, points)
@@ -92,8 +90,8 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
 		w.header, w.unsaved, w.damaged = ombackup.Header{}, 0, true
 	}
-	if w.damaged { // older points may be the last intact ones
-		return c, nil
+	if hidden := cmp.Or(ofPoints, ofPacks); w.damaged || hidden != nil { // older points may be the last intact ones
+		return c, hidden
 	}
 	if points, err = w.prune(ctx, points, files); err == nil {
 		w.verified, c.Oldest, c.Pruned = time.Now(), points[0].Time, len(files)
@@ -141,6 +139,14 @@ type Verdict struct {
 
 // Verify reads every file that the points need. It calls progress with the size of each.
 func Verify(ctx context.Context, at *place.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
+	listed, err := at.List(ctx, packsFolder)
+	if err != nil {
+		return v, err
+	}
+	_, junk, err := Genuine(ctx, at, points)
+	if err != nil {
+		return v, err
+	}
 	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
 	for c, p := range chainEnds(points) {
 		l, err := load(ctx, at, points, p)
@@ -154,7 +160,9 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		}
 		files := slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
 			known := read[f.Name]
-			read[f.Name] = true
+			if read[f.Name] = true; !listed.Has(f.Name, f.Size) { // a restore goes by the listing
+				damaged[f.Name] = fmt.Errorf("%s/%s is %w", at, f.Name, place.ErrDamaged)
+			}
 			return known
 		})
 		found, err := verifyFiles(ctx, at, files, func(n int) { v.Bytes += uint64(n); progress(n) })
@@ -171,7 +179,9 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		}
 	}
 	for _, p := range points {
-		if p.number < intact[p.chain] {
+		if junk[p] != nil {
+			v.Broken, damaged[p.Name()] = append(v.Broken, p), junk[p]
+		} else if p.number < intact[p.chain] {
 			v.Intact = append(v.Intact, p)
 		} else {
 			v.Broken = append(v.Broken, p)

@@ -93,7 +93,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		return nil, err
 	}
 	points, err := Points(ctx, at)
-	if err != nil {
+	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports him
 		return nil, err
 	}
 	newest, err := w.checkOwner(ctx, points)
@@ -117,7 +117,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	if w.catalog = w.catalog.without(missing); newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
 		w.complete, w.damaged = time.Time{}, true
 	}
-	return w, err
+	return w, place.UnlessHidden(err)
 }
 
 // refuseOwnBucket keeps a store from backing up its own backup, over and over.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -132,7 +133,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	chains, _ := filepath.Glob(usb + "/points/*")
 	check(t, os.Rename(chains[0], dir+"/chain")) // as MinIO shows it if an object has the name of the folder
 	check(t, os.WriteFile(chains[0], nil, 0o600))
-	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "hide the points")
+	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "hides the files")
 	check(t, os.Remove(chains[0]))
 	check(t, os.Rename(dir+"/chain", chains[0]))
 
@@ -219,6 +220,72 @@ func TestFireInACluster(t *testing.T) {
 	p.check(restored.Endpoints[1])
 	admin.awaitOutput("backup wait", "All objects are on the disks")
 	p.check(restored.Endpoint)
+}
+
+// TestHiddenAndForgedPoints uses a stolen key of the backup's bucket, which is in the real MinIO if that is installed.
+func TestHiddenAndForgedPoints(t *testing.T) {
+	t.Parallel()
+	ctx, dir, address := t.Context(), t.TempDir(), startVault(t)
+	place := "http://vault:vault-secret@" + address + "/vault/all/store"
+	thief, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("vault", "vault-secret", "")})
+	check(t, err)
+	store := startLocal(t, dir+"/old", "-D", "ozone.security.enabled=true")
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword, "-D", "ozone.admin.key.file="+dir+"/old/admin.key")
+	p := newPhotos(admin, store.endpoint)
+	for range 2 {
+		p.add(store.endpoint, 100<<10)
+		admin.run("backup run --without-keys --new "+place, "Backed up")
+	}
+	newest := func(folder string) (key string) {
+		for o := range thief.ListObjectsIter(ctx, "vault", minio.ListObjectsOptions{Prefix: "all/store/" + folder, Recursive: true}) {
+			check(t, o.Err)
+			key = o.Key
+		}
+		return key
+	}
+	point, pack, points := newest("points/"), newest("packs/"), admin.run("backup list --all "+place)
+	put := func(key string) {
+		_, err := thief.PutObject(ctx, "vault", key, strings.NewReader("junk"), 4, minio.PutObjectOptions{DisableContentSha256: true})
+		check(t, err)
+	}
+	removeVersions := func(key string, markers bool) {
+		for o := range thief.ListObjectsIter(ctx, "vault", minio.ListObjectsOptions{Prefix: key, WithVersions: true}) {
+			if check(t, o.Err); o.Key == key && (markers || !o.IsDeleteMarker) {
+				check(t, thief.RemoveObject(ctx, "vault", key, minio.RemoveObjectOptions{VersionID: o.VersionID}))
+			}
+		}
+	}
+	for _, folder := range []string{path.Dir(point), "all/store/points", "all/store", "all", path.Dir(pack), "all/store/packs"} {
+		put(folder)
+		admin.refuses("backup verify "+place, "/vault/"+folder+" has the name of a folder")
+		check(t, thief.RemoveObject(ctx, "vault", folder, minio.RemoveObjectOptions{}))
+		removeVersions(folder, false)
+		commands := []string{"verify " + place}
+		if !strings.Contains(folder, "packs") {
+			commands = append(commands, "list "+place, "restore "+place+" "+dir+"/new")
+		}
+		for _, command := range commands {
+			admin.refuses("backup "+command, "/vault/"+folder+" has the name of a folder")
+		}
+		removeVersions(folder, true)
+	}
+	admin.run("backup verify "+place, "2 points can be restored")
+
+	const future = "-20991231T000000.000000Z"
+	for _, number := range []string{"/000000", "/000001", "/000002"} {
+		put(path.Dir(point) + number + future)
+	}
+	if got := admin.run("backup list --all " + place); got != points {
+		t.Errorf("with junk, the points are\n%s\nand not\n%s", got, points)
+	}
+	admin.refuses("backup verify "+place, "3 of 5 points are damaged")
+
+	put(path.Dir(point)) // The backup goes on, and says what is wrong.
+	admin.refuses("backup run --without-keys "+place, "has the name of a folder")
+	if newest("points/") <= point {
+		t.Error("no point was added")
+	}
+	admin.run("backup restore --incomplete "+place+" "+dir+"/new", "2 versions")
 }
 
 // startVault starts a store with the bucket "vault", which has object lock, and returns its address.

@@ -45,8 +45,10 @@ func openBucket(o Options) (*s3Bucket, error) {
 	return &s3Bucket{s3, bucket, prefix, o.Attacked}, nil
 }
 
-func (b *s3Bucket) String() string {
-	return strings.TrimSuffix(b.s3.EndpointURL().String()+"/"+b.bucket+"/"+b.prefix, "/")
+func (b *s3Bucket) String() string { return strings.TrimSuffix(b.address(b.prefix), "/") }
+
+func (b *s3Bucket) address(key string) string {
+	return b.s3.EndpointURL().String() + "/" + b.bucket + "/" + key
 }
 
 func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
@@ -107,11 +109,24 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 
 func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
 	err = b.versions(ctx, prefix, func(name string, v minio.ObjectInfo) {
-		if !v.IsDeleteMarker && name != "" && (b.attacked.IsZero() || v.LastModified.Before(b.attacked)) {
-			files = append(files, version{name, v.VersionID, strings.Trim(v.ETag, `"`), v.Size})
-		}
+		void := v.IsDeleteMarker || name == "" || (!b.attacked.IsZero() && !v.LastModified.Before(b.attacked))
+		files = append(files, version{name, v.VersionID, strings.Trim(v.ETag, `"`), v.Size, void})
 	})
 	return files, err
+}
+
+// hasKey reports whether a key outside the prefix has a version or a delete marker. The bucket may refuse to tell.
+func (b *s3Bucket) hasKey(ctx context.Context, key string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	o := minio.ListObjectsOptions{Prefix: key, WithVersions: true, MaxKeys: 1}
+	for first := range b.s3.ListObjectsIter(ctx, b.bucket, o) {
+		if isRefusal(first.Err) || minio.ToErrorResponse(first.Err).StatusCode == http.StatusNotImplemented {
+			break
+		}
+		return first.Key == key, first.Err
+	}
+	return false, ctx.Err()
 }
 
 func (b *s3Bucket) remove(ctx context.Context, name string) error {

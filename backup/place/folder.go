@@ -26,7 +26,38 @@ func (f folder) String() string { return string(f) }
 
 func (f folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
 
-func (f folder) put(_ context.Context, name string, data []byte, _ time.Time) error {
+// unlessHanging returns the result of op. A system call on a disk that hangs cannot be interrupted, so op is left behind
+// if it still runs a second after ctx has ended.
+func unlessHanging[T any](ctx context.Context, op func() (T, error)) (none T, _ error) {
+	if ctx.Err() != nil {
+		return none, ctx.Err()
+	}
+	var result T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = op()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return result, err
+	case <-time.After(time.Second):
+		return none, ctx.Err()
+	}
+}
+
+func (f folder) put(ctx context.Context, name string, data []byte, _ time.Time) error {
+	_, err := unlessHanging(ctx, func() (any, error) { return nil, f.write(name, data) })
+	return err
+}
+
+func (f folder) write(name string, data []byte) error {
 	if err := makeFolder(filepath.Dir(f.path(name))); err != nil {
 		return err
 	}
@@ -51,7 +82,11 @@ func makeFolder(dir string) error {
 	return atomicfile.Sync(filepath.Dir(dir))
 }
 
-func (f folder) get(_ context.Context, name, _ string, off, n int64) ([]byte, error) {
+func (f folder) get(ctx context.Context, name, _ string, off, n int64) ([]byte, error) {
+	return unlessHanging(ctx, func() ([]byte, error) { return f.read(name, off, n) })
+}
+
+func (f folder) read(name string, off, n int64) ([]byte, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
 		return nil, err
@@ -65,7 +100,11 @@ func (f folder) get(_ context.Context, name, _ string, off, n int64) ([]byte, er
 	return data[:got], err
 }
 
-func (f folder) list(_ context.Context, prefix string) (files []version, err error) {
+func (f folder) list(ctx context.Context, prefix string) ([]version, error) {
+	return unlessHanging(ctx, func() ([]version, error) { return f.walk(prefix) })
+}
+
+func (f folder) walk(prefix string) (files []version, err error) {
 	err = fs.WalkDir(os.DirFS(string(f)), path.Dir(prefix), func(name string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		switch wanted := strings.HasPrefix(name, prefix); {
@@ -84,12 +123,15 @@ func (f folder) list(_ context.Context, prefix string) (files []version, err err
 	return files, err
 }
 
-func (f folder) remove(_ context.Context, name string) error {
-	if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	_ = os.Remove(filepath.Dir(f.path(name))) // if it is empty
-	return nil
+func (f folder) remove(ctx context.Context, name string) error {
+	_, err := unlessHanging(ctx, func() (any, error) {
+		if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		_ = os.Remove(filepath.Dir(f.path(name))) // if it is empty
+		return nil, nil
+	})
+	return err
 }
 
 func (f folder) lock(context.Context, version, time.Time) error { return errors.ErrUnsupported }

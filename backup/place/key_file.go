@@ -37,7 +37,7 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 
 // keyFiles returns the contents of the versions of both key files, and an error if any could not be read.
 func (p *Place) keyFiles(ctx context.Context) (contents map[version][]byte, failure error) {
-	versions, failure := p.files.list(ctx, keyFile)
+	versions, failure := p.stored(ctx, keyFile)
 	contents = map[version][]byte{}
 	for _, v := range versions {
 		if v.name == keyFile || v.name == keyCopy {
@@ -81,7 +81,7 @@ func (p *Place) createKey(ctx context.Context, password string) (err error) {
 	if len(password) < minPassword {
 		return fmt.Errorf("the password needs at least %d characters", minPassword)
 	}
-	switch files, err := p.files.list(ctx, ""); {
+	switch files, err := p.stored(ctx, ""); {
 	case err != nil:
 		return err
 	case len(files) > 0:

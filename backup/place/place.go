@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ type storage interface {
 	put(ctx context.Context, name string, data []byte, lockUntil time.Time) error
 	// get returns up to n bytes of a version; "" is the current one.
 	get(ctx context.Context, name, versionID string, off, n int64) ([]byte, error)
-	// list returns the versions of the files whose names begin with a prefix, without delete markers.
+	// list returns the versions of the files whose names begin with a prefix, also void ones.
 	list(ctx context.Context, prefix string) ([]version, error)
 	// remove deletes all versions of a file. It returns errLocked if one is locked.
 	remove(ctx context.Context, name string) error
@@ -46,6 +47,7 @@ type storage interface {
 type version struct {
 	name, id, etag string
 	size           int64 // as stored
+	void           bool  // it is a delete marker, or was stored after the attack
 }
 
 var errLocked = errors.New("the file is locked")
@@ -75,15 +77,6 @@ type Place struct {
 // String returns the address without credentials.
 func (p *Place) String() string { return p.files.String() }
 
-// Latest returns the place with all that was stored in it, whatever Options.Attacked says.
-func (p *Place) Latest() *Place {
-	b, ok := p.files.(*s3Bucket)
-	if !ok {
-		return p
-	}
-	return &Place{files: &s3Bucket{b.s3, b.bucket, b.prefix, time.Time{}}, keys: p.keys, keyFile: p.keyFile}
-}
-
 // IsIn reports whether the backup is in a store, for whose objects etag returns the ETag or "".
 func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) (bool, error) {
 	b, ok := p.files.(*s3Bucket)
@@ -91,7 +84,7 @@ func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) 
 		return false, nil
 	}
 	own := etag(b.bucket, b.prefix+keyFile)
-	versions, err := b.list(ctx, keyFile)
+	versions, err := p.stored(ctx, keyFile)
 	return own != "" && slices.ContainsFunc(versions, func(v version) bool { return v.etag == own }), err
 }
 
@@ -111,7 +104,10 @@ func Open(ctx context.Context, o Options, create bool) (*Place, error) {
 		return nil, err
 	}
 	p := &Place{files: files}
-	if err = p.readKeys(ctx, o.Password); create && errors.Is(err, fs.ErrNotExist) {
+	if err = p.readKeys(ctx, o.Password); errors.Is(err, fs.ErrNotExist) {
+		err = cmp.Or(p.checkPrefix(ctx), err)
+	}
+	if create && errors.Is(err, fs.ErrNotExist) {
 		err = p.createKey(ctx, o.Password)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -221,31 +217,15 @@ func (p *Place) segments(ctx context.Context, name, id string, size, first, end 
 	return nil, ErrDamaged
 }
 
-func (p *Place) versions(ctx context.Context, name string) ([]version, error) {
-	all, err := p.files.list(ctx, name)
-	return slices.DeleteFunc(all, func(v version) bool { return v.name != name }), err
+// stored returns the versions with a prefix that are not void.
+func (p *Place) stored(ctx context.Context, prefix string) ([]version, error) {
+	all, err := p.files.list(ctx, prefix)
+	return slices.DeleteFunc(all, func(v version) bool { return v.void }), err
 }
 
-// Files has the sizes with which the versions of each file would have been written.
-type Files map[string][]int64
-
-// Has reports whether a file exists with this size.
-func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[name], int64(size)) }
-
-// List returns the files in and below a folder. If its name lacks the final slash, a file with that name counts too.
-func (p *Place) List(ctx context.Context, folder string) (Files, error) {
-	versions, err := p.files.list(ctx, folder)
-	if err != nil {
-		return nil, p.explain("list", folder, err)
-	}
-	files := Files{}
-	for _, v := range versions {
-		files[v.name] = append(files[v.name], plainSize(v.size))
-	}
-	if len(files) == 0 || p.OnDisk() {
-		err = p.checkThere(ctx)
-	}
-	return files, err
+func (p *Place) versions(ctx context.Context, name string) ([]version, error) {
+	all, err := p.stored(ctx, name)
+	return slices.DeleteFunc(all, func(v version) bool { return v.name != name }), err
 }
 
 // Remove deletes a file, unless it is locked.

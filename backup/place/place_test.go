@@ -2,12 +2,14 @@ package place
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -133,4 +135,18 @@ func TestAddresses(t *testing.T) {
 			t.Errorf("%s: %v, %v", address, b, err)
 		}
 	}
+}
+
+// A named pipe without a writer hangs like a disk.
+func TestHangingFolder(t *testing.T) {
+	dir := t.TempDir()
+	must(t, syscall.Mkfifo(dir+"/key", 0o600))
+	ctx, interrupt := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer interrupt()
+	if _, err := Open(ctx, Options{Address: dir, Password: "long enough"}, false); !errors.Is(err, ctx.Err()) {
+		t.Errorf("got %v", err)
+	}
+	pipe, err := os.OpenFile(dir+"/key", os.O_RDWR, 0) // ends the call that was left behind
+	must(t, err)
+	must(t, pipe.Close())
 }

@@ -44,8 +44,8 @@ type Result struct {
 
 // Restore creates om's directory. It leaves nothing in it if it fails.
 func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Options) (Result, error) {
-	files, err := at.List(ctx, "packs/")
-	if err != nil {
+	files, hidden := at.List(ctx, "packs/")
+	if err := place.UnlessHidden(hidden); err != nil {
 		return Result{}, err
 	}
 	var present []*backuppb.Pack
@@ -53,6 +53,8 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 	for _, p := range point.Packs() {
 		if files.Has(p.Name, p.Size) {
 			present = append(present, p)
+		} else if hidden != nil {
+			why = hidden.Error()
 		} else {
 			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", at, p.Name)
 		}

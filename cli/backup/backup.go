@@ -44,10 +44,10 @@ func failed(err error) error {
 	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
 }
 
-// open opens a backup and lists its points, of which it must have one. If some may be hidden, it fails, or warns
-// if incomplete is set.
-func open(ctx context.Context, s *cli.Session, address string, attacked time.Time,
-	incomplete bool) (*place.Place, []backup.Point, error) {
+// open opens a backup and lists its points, of which it must have one. If some may be hidden, it returns the others
+// with place.ErrHidden.
+func open(ctx context.Context, s *cli.Session, address string,
+	attacked time.Time) (*place.Place, []backup.Point, error) {
 	settings, err := s.Config()
 	if err != nil {
 		return nil, nil, err
@@ -57,16 +57,6 @@ func open(ctx context.Context, s *cli.Session, address string, attacked time.Tim
 	at, err := place.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
-	}
-	if shadows, err := backup.Shadows(ctx, at); err != nil {
-		return nil, nil, failed(err)
-	} else if len(shadows) > 0 {
-		text := fmt.Sprintf("somebody has added the object %s/%s, which makes MinIO hide the points below it; see "+
-			`"Against ransomware" in docs/backup.md`, at, shadows[0])
-		if !incomplete {
-			return nil, nil, ozerr.New(ozerr.Unavailable, `%s. "restore --incomplete" uses the other points`, text)
-		}
-		fmt.Fprintf(s.Err, "Warning: %s.\n", text)
 	}
 	points, err := backup.Points(ctx, at)
 	if err == nil && len(points) == 0 {
@@ -89,7 +79,17 @@ func newListCommand(s *cli.Session) *cobra.Command {
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, points, err := open(cmd.Context(), s, args[0], time.Time{}, true)
+			at, points, hidden := open(cmd.Context(), s, args[0], time.Time{})
+			if len(points) == 0 || place.UnlessHidden(hidden) != nil {
+				return hidden
+			}
+			points, junk, err := backup.Genuine(cmd.Context(), at, points)
+			for _, why := range junk {
+				fmt.Fprintf(s.Err, "Warning: %v, and is left out.\n", why)
+			}
+			if err == nil && len(points) == 0 {
+				err = fmt.Errorf("the backup in %s has no point that can be read", at)
+			}
 			for first, i := 0, 0; i < len(points) && err == nil; i++ {
 				p := points[i]
 				if !all && i+1 < len(points) && timeOf(points[i+1])[:10] == timeOf(p)[:10] &&
@@ -106,7 +106,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
 				}
 				first, err = i+1, s.Printf("%s\n", line)
 			}
-			return err
+			return cmp.Or(hidden, failed(err))
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "one line for each point")
@@ -145,7 +145,7 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 
   ozone backup verify /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, points, err := open(cmd.Context(), s, args[0], time.Time{}, false)
+			at, points, err := open(cmd.Context(), s, args[0], time.Time{})
 			if err != nil {
 				return err
 			}

@@ -105,9 +105,14 @@ func (r *restoring) keysDir() string {
 
 // choose returns the newest point that can be read and is not after --at.
 func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
-	at, points, err := open(ctx, r.Session, address, r.Attacked, r.Incomplete)
-	if err != nil {
+	at, points, err := open(ctx, r.Session, address, r.Attacked)
+	switch {
+	case len(points) == 0 || place.UnlessHidden(err) != nil:
 		return nil, nil, err
+	case err != nil && !r.Incomplete:
+		return nil, nil, failed(fmt.Errorf("%w. --incomplete uses the points that are left", errors.Unwrap(err)))
+	case err != nil:
+		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
 	}
 	oldest := points[0]
 	points = slices.DeleteFunc(points, func(p backup.Point) bool { return !r.at.IsZero() && p.Time.After(r.at) })
