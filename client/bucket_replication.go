@@ -32,6 +32,7 @@ type Target struct {
 	Oldest               time.Time // of the oldest unsent change; zero: there is none
 	Failure              string    // the key and the error of the first failed change
 	Trouble              string    // why nothing can be sent at present
+	Doubt                string    // why the target may lack objects although nothing waits, and what to do
 
 	row *ompb.ReplicationTarget
 }
@@ -62,6 +63,7 @@ type Unsent struct {
 	Position         []byte
 	Key, VersionID   string
 	Written, Removed bool
+	Scanned          bool
 	Time, Date       time.Time
 	Error            string
 	Bytes            uint64 // that were sent, for FinishUnsent
@@ -124,7 +126,7 @@ func (c *Client) ListUnsent(ctx context.Context, t *Target, failed bool, after [
 		ompb.New(&ompb.ListUnsent{BucketId: t.SourceID, Target: t.ID, Failed: failed, After: after}))
 	rows := mapSlice(resp.GetUnsent().GetRows(), func(r *ompb.Unsent) Unsent {
 		return Unsent{Position: r.Position, Key: r.Key, VersionID: r.VersionId, Written: r.Written, Removed: r.Removed,
-			Time: fromNS(r.TimeNs), Date: fromNS(r.DateNs), Error: r.Error}
+			Scanned: r.Scanned, Time: fromNS(r.TimeNs), Date: fromNS(r.DateNs), Error: r.Error}
 	})
 	return targetFrom(resp.GetUnsent().GetTarget()), rows, err
 }
@@ -150,7 +152,7 @@ func targetFrom(t *ompb.ReplicationTarget) Target {
 		ID: t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
 		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
 		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
-		LeftOut:  t.GetLeftOut(),
+		LeftOut: t.GetLeftOut(), Doubt: t.Doubt(),
 		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
 		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path"
@@ -119,6 +120,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	p.add(store.endpoint, 1, 100<<10)
 	admin.run("backup run "+usb, "Backed up")
 	admin.awaitStatus("Everything is fine", "Backup     complete up to")
+	admin.run("sh bucket purge-history s3v/photos -y", "The backup keeps the data for")
 	store.kill()
 
 	offline := newOperator(t, "-D", backupPassword)
@@ -222,8 +224,57 @@ func TestFireInACluster(t *testing.T) {
 	p.check(restored.Endpoint)
 }
 
+// TestReplicaIsUncheckedAfterARestore restores an object that the original has deleted at its replica.
+func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
+	t.Parallel()
+	dir, other := t.TempDir(), startLocal(t, t.TempDir())
+	start := func(name string, args ...string) (*localRun, operator) {
+		store := startLocal(t, dir+name, append(args, "-D", backupPassword)...)
+		return store, newOperator(t, "--om", store.om, "-D", backupPassword)
+	}
+	send := func(method string, to *localRun, path string) *http.Response {
+		req, err := http.NewRequestWithContext(t.Context(), method, to.endpoint+path, nil)
+		check(t, err)
+		resp, err := http.DefaultClient.Do(req)
+		check(t, err)
+		check(t, resp.Body.Close())
+		return resp
+	}
+	store, admin := start("/old")
+	send("PUT", other, "/copies")
+	send("PUT", store, "/photos")
+	send("PUT", store, "/photos/key")
+	admin.run("replicate add photos " + strings.Replace(other.endpoint, "//", "//key:secret@", 1) + "/copies")
+	admin.run("replicate wait photos")
+	admin.run("backup run --without-keys --new " + dir + "/usb")
+	send("DELETE", store, "/photos/key")
+	admin.run("replicate wait photos")
+	store.kill()
+
+	admin.run("backup restore " + dir + "/usb " + dir + "/new")
+	store, admin = start("/new", "-D", "mini.backup.from="+dir+"/usb")
+	const advice = `"ozone replicate resync photos"`
+	admin.run("backup resume", advice)
+	admin.run("replicate ls photos", "not checked", advice)
+	admin.awaitStatus("nothing is known to be complete", advice)
+	admin.refuses("replicate wait photos", advice)
+	want := func(status string, there int) {
+		t.Helper()
+		got := send("HEAD", store, "/photos/key").Header.Get("X-Amz-Replication-Status")
+		if code := send("HEAD", other, "/copies/key").StatusCode; got != status || code != there {
+			t.Errorf("the status is %q, and the replica answers with %d", got, code)
+		}
+	}
+	want("", http.StatusNotFound)
+	admin.run("replicate resync photos")
+	admin.run("replicate wait photos")
+	admin.run("replicate ls photos", "up to date")
+	want("COMPLETED", http.StatusOK)
+}
+
 // TestHiddenAndForgedPoints uses a stolen key of the backup's bucket, which is in the real MinIO if that is installed.
 func TestHiddenAndForgedPoints(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ctx, dir, address := t.Context(), t.TempDir(), startVault(t)
 	place := "http://vault:vault-secret@" + address + "/vault/all/store"

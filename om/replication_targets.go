@@ -93,7 +93,10 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		if t.Scan != nil && !j.Running { // only the sender moves a scan on
 			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 		}
-		j.Late = age > int64(replicationLate)
+		if j.Late = age > int64(replicationLate); t.Unchecked != 0 {
+			j.Late, j.Report.AgeNs = true, nil
+			j.Report.Error = strings.TrimSuffix(t.Doubt()+"; "+j.Report.Error, "; ")
+		}
 		all = append(all, j)
 	}
 	return all

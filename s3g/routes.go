@@ -287,8 +287,8 @@ func (g *gateway) replicationRows() []row {
 	a, o := g.access, g.replicationAPI
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "replication", op: "GetBucketReplication", action: "s3:GetReplicationConfiguration",
-			handle: g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
-				s3err.ReplicationConfigurationNotFound)},
+			handle: o.GetBucketReplication(g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
+				s3err.ReplicationConfigurationNotFound))},
 		{method: "PUT", sub: "replication", op: "PutBucketReplication",
 			action: "s3:PutReplicationConfiguration", handle: o.PutBucketReplication},
 		{method: "DELETE", sub: "replication", op: "DeleteBucketReplication",

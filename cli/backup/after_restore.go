@@ -79,7 +79,8 @@ func newResumeCommand(s *cli.Session) *cobra.Command {
 trial restore also begins to fill its disks. The original must not run any more.
 
 The changes that were waiting for a replica at the time of the backup are sent again. At a replica
-without versions they could replace or delete newer objects, so the command then refuses.
+without versions they could replace or delete newer objects, so the command then refuses. Replicas
+count as not checked until you run "ozone replicate resync".
 
   ozone backup resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -93,12 +94,26 @@ without versions they could replace or delete newer objects, so the command then
 				if err == nil {
 					err = store.Client.ResumeAfterRestore(cmd.Context())
 				}
-				return s.Done(err, "The store is not paused any more.\n")
+				if err = s.Done(err, "The store is not paused any more.\n"); err == nil {
+					err = nameUnchecked(cmd.Context(), s, store.Client)
+				}
+				return err
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&overwrite, "overwrite-replicas", false, "send old changes even if a replica may be newer")
 	return cmd
+}
+
+// nameUnchecked names each replica that may lack objects.
+func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error {
+	targets, err := c.ListTargets(ctx, client.BucketRef{})
+	for _, t := range targets {
+		if err == nil && t.Enabled && t.Doubt != "" {
+			err = s.Printf("%s/%s: %s.\n", t.URL, t.Bucket, t.Doubt)
+		}
+	}
+	return err
 }
 
 // spareReplicas fails if old changes wait for a target that keeps no versions.

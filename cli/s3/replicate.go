@@ -154,6 +154,8 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target) error {
 		case now.Failed > 0:
 			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
 				now.Failed, name)
+		case now.Doubt != "":
+			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
 		default:
 			return nil
 		}

@@ -38,6 +38,7 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 		c.nextIDs(kind, unknownIDs)
 	}
 	c.raiseIDs(r.Id)
+	c.doubtTargets()
 	var preserve []*ompb.ContainerInfo
 	for _, m := range table.Containers.Scan(c.tx, nil, nil) {
 		if !m.Fenced {

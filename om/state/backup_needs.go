@@ -7,7 +7,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// BackupLevel is the feature level from which om keeps ompb.BackupNeeds.
+// BackupLevel is the feature level from which om keeps ompb.BackupNeeds, notes that a replica is unchecked, and tells
+// the rows of a scan from those of changes.
 const BackupLevel = 6
 
 func (c *call) expectBackup(r *ompb.ExpectBackup) (*ompb.Response, error) {

@@ -120,7 +120,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 			}
 			return
 		}
-		v, row := w.take(), &ompb.Unsent{}
+		v, row := w.take(), &ompb.Unsent{Scanned: FeatureLevel(c.tx) >= BackupLevel}
 		newest := v.Key != at.Key
 		if !newest {
 			row.DateNs = dateBefore(v, at.DateNs)
@@ -152,7 +152,8 @@ func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 		if failed > 0 {
 			return "FAILED"
 		}
-		pending, unknown, completed = pending || rows > 0, unknown || v.Generation <= rule.Since, true
+		pending, completed = pending || rows > 0, true
+		unknown = unknown || v.Generation <= max(rule.Since, t.Unchecked)
 	}
 	switch {
 	case pending:

@@ -80,7 +80,7 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 	case r.GetRemove():
 		err = ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first", b.Name)
 	case r.GetResync() && t.Enabled():
-		t.Resyncing = true
+		t.Resyncing, t.Unchecked = true, 0
 		c.scanFor(t, t.Rules...)
 	default:
 		err = ozerr.New(ozerr.InvalidRequest, "no enabled rule of bucket %s uses the target", b.Name)
@@ -184,6 +184,27 @@ func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule
 	}
 	t.Scan, t.ScanBeganNs, t.ScanEndedNs, t.Sent, t.SentBytes = &ompb.ScanPosition{}, c.now(), 0, 0, 0
 	t.LeftOut = 0
+}
+
+// doubtTargets notes that the replicas may have followed changes that this state lacks. It starts no scan: that could
+// not tell an object that was lost at a target from one that a client has deleted there.
+func (c *call) doubtTargets() {
+	if FeatureLevel(c.tx) < BackupLevel {
+		return
+	}
+	var buckets []uint64
+	for _, all := range table.Targets.Scan(c.tx, nil, nil) {
+		buckets = append(buckets, all.Targets[0].BucketId)
+	}
+	for _, id := range buckets {
+		all := c.targets(id)
+		for _, t := range all.Targets {
+			if t.Enabled() {
+				t.Unchecked = c.index
+			}
+		}
+		c.putTargets(id, all)
+	}
 }
 
 // removeTargets ends the replication of a bucket that is being deleted. What has not been sent is dropped.

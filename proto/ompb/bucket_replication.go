@@ -35,3 +35,13 @@ const ReplicationJobs = "replication "
 func (x *ReplicationTarget) Job() string {
 	return fmt.Sprintf("%s%d of %s/%s", ReplicationJobs, x.GetId(), x.GetSourceVolume(), x.GetSourceBucket())
 }
+
+// Doubt says why the target may lack objects although nothing waits, and what to do. It returns "" if there is no
+// such reason.
+func (x *ReplicationTarget) Doubt() string {
+	if x.GetUnchecked() == 0 {
+		return ""
+	}
+	return `the replica is not checked since the restore, and may lack objects: "ozone replicate resync ` +
+		x.SourceBucket + `" sends them, also those that were deleted there on purpose`
+}

@@ -87,6 +87,9 @@ type ReplicationTarget struct {
 	ScanEndedNs  int64                  `protobuf:"varint,14,opt,name=scan_ended_ns,json=scanEndedNs,proto3" json:"scan_ended_ns,omitempty"`
 	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // replicas that the last scan has not marked
 	Resyncing    bool                   `protobuf:"varint,18,opt,name=resyncing,proto3" json:"resyncing,omitempty"`            // the scan also marks versions that have arrived by replication
+	// The raft index of a restore or recovery that no resync has followed. The target may lack what is older, because
+	// the changes that were lost may have deleted it there.
+	Unchecked uint64 `protobuf:"varint,20,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// Only in responses.
 	OldestNs      int64  `protobuf:"varint,15,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // time of the oldest row; 0: there is none
 	Failure       string `protobuf:"bytes,16,opt,name=failure,proto3" json:"failure,omitempty"`                    // the key and the error of the first failed row
@@ -235,6 +238,13 @@ func (x *ReplicationTarget) GetResyncing() bool {
 		return x.Resyncing
 	}
 	return false
+}
+
+func (x *ReplicationTarget) GetUnchecked() uint64 {
+	if x != nil {
+		return x.Unchecked
+	}
+	return 0
 }
 
 func (x *ReplicationTarget) GetOldestNs() int64 {
@@ -563,6 +573,7 @@ type Unsent struct {
 	TimeNs        int64                  `protobuf:"varint,6,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
 	DateNs        int64                  `protobuf:"varint,7,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"` // replaces the date of the version, so that the target sorts it in the same place; 0: no
 	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                  // set: the row is among the failed ones
+	Scanned       bool                   `protobuf:"varint,9,opt,name=scanned,proto3" json:"scanned,omitempty"`             // a scan has added the row, so what the target has may be newer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -651,6 +662,13 @@ func (x *Unsent) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *Unsent) GetScanned() bool {
+	if x != nil {
+		return x.Scanned
+	}
+	return false
 }
 
 // ListUnsent returns the waiting or the failed rows of a target, the oldest first.
@@ -909,7 +927,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\n" +
 	"\x1dompb/bucket_replication.proto\x12\bozone.om\"K\n" +
 	"\x12ReplicationTargets\x125\n" +
-	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\xeb\x04\n" +
+	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\x89\x05\n" +
 	"\x11ReplicationTarget\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -928,7 +946,8 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\rscan_began_ns\x18\r \x01(\x03R\vscanBeganNs\x12\"\n" +
 	"\rscan_ended_ns\x18\x0e \x01(\x03R\vscanEndedNs\x12\x19\n" +
 	"\bleft_out\x18\x13 \x01(\x04R\aleftOut\x12\x1c\n" +
-	"\tresyncing\x18\x12 \x01(\bR\tresyncing\x12\x1b\n" +
+	"\tresyncing\x18\x12 \x01(\bR\tresyncing\x12\x1c\n" +
+	"\tunchecked\x18\x14 \x01(\x04R\tunchecked\x12\x1b\n" +
 	"\toldest_ns\x18\x0f \x01(\x03R\boldestNs\x12\x18\n" +
 	"\afailure\x18\x10 \x01(\tR\afailure\x12\x18\n" +
 	"\atrouble\x18\x11 \x01(\tR\atrouble\"\xdd\x01\n" +
@@ -964,7 +983,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x18\n" +
 	"\aordinal\x18\x03 \x01(\rR\aordinal\x12\x17\n" +
-	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\xd1\x01\n" +
+	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\xeb\x01\n" +
 	"\x06Unsent\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1d\n" +
@@ -974,7 +993,8 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\aremoved\x18\x05 \x01(\bR\aremoved\x12\x17\n" +
 	"\atime_ns\x18\x06 \x01(\x03R\x06timeNs\x12\x17\n" +
 	"\adate_ns\x18\a \x01(\x03R\x06dateNs\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\"\x85\x01\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x12\x18\n" +
+	"\ascanned\x18\t \x01(\bR\ascanned\"\x85\x01\n" +
 	"\n" +
 	"ListUnsent\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x16\n" +

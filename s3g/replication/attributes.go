@@ -47,9 +47,11 @@ func (v *version) addAttributes(h http.Header) {
 
 // sendAttributes sends the attributes of a version that the target has. there are the headers of that copy. It never
 // shortens a retention. It does not copy the version onto itself, as MinIO's replication does, because MinIO may then
-// write it again without its encryption.
+// write it again without its encryption. A scan replaces neither tags nor a legal hold, but fails if they differ.
 func (v *version) sendAttributes(ctx context.Context, there http.Header) (err error) {
-	if len(v.Meta.Tags) > 0 || cmp.Or(there.Get("X-Amz-Tagging-Count"), "0") != "0" {
+	if tagged := len(v.Meta.Tags) > 0 || cmp.Or(there.Get("X-Amz-Tagging-Count"), "0") != "0"; tagged && v.scanned {
+		err = v.compareTags(ctx)
+	} else if tagged {
 		var set []byte
 		for key, value := range v.Meta.Tags {
 			element, _ := xml.Marshal(struct { // fails only for other types
@@ -72,13 +74,22 @@ func (v *version) sendAttributes(ctx context.Context, there http.Header) (err er
 			"<Retention><Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>",
 			r.Mode, until.UTC().Format(time.RFC3339Nano)))
 	}
-	const hold = "<LegalHold><Status>%s</Status></LegalHold>"
-	if state := there.Get(request.LegalHoldHeader); v.LegalHold && state != "ON" {
-		err = cmp.Or(err, v.putDocument(ctx, v.replicaHeader(), "legal-hold", hold, "ON"))
-	} else if v.LegalHoldOff && state != "OFF" {
-		err = cmp.Or(err, v.putDocument(ctx, v.replicaHeader(), "legal-hold", hold, "OFF"))
+	return cmp.Or(err, v.sendLegalHold(ctx, there.Get(request.LegalHoldHeader)))
+}
+
+// sendLegalHold sends the legal hold. there is that of the copy: "" if it has never had one, or does not tell.
+func (v *version) sendLegalHold(ctx context.Context, there string) error {
+	own := "OFF"
+	if v.LegalHold {
+		own = "ON"
 	}
-	return err
+	switch {
+	case there == own, !v.LegalHold && !v.LegalHoldOff, v.scanned && there == "" && !v.LegalHold:
+		return nil
+	case v.scanned && there != "":
+		return refusal("the legal hold is " + there + " at the target, which may be newer: set the right one here")
+	}
+	return v.putDocument(ctx, v.replicaHeader(), "legal-hold", "<LegalHold><Status>%s</Status></LegalHold>", own)
 }
 
 func (v *version) putDocument(ctx context.Context, h http.Header, name, format string, values ...any) error {

@@ -131,3 +131,16 @@ func (s *sender) request(ctx context.Context, r s3client.Request) (http.Header, 
 	r.Bucket = s.target.Load().Bucket
 	return s.remote.Send(ctx, r)
 }
+
+// reserveBuffers waits until n bytes of an object may be read.
+func (s *sender) reserveBuffers(ctx context.Context, n int64) (release func(), _ error) {
+	if n <= smallBody {
+		return func() {}, nil
+	}
+	select {
+	case s.large <- struct{}{}:
+		return func() { <-s.large }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -181,14 +181,11 @@ func (v *version) putParts(ctx context.Context, upload, encryption string) ([]mi
 // put sends n bytes of the version from an offset.
 func (v *version) put(ctx context.Context, query url.Values, h http.Header, offset, n int64) (http.Header, error) {
 	r := s3client.Request{Method: http.MethodPut, Key: v.key, Query: query, Header: h, Size: n}
-	if n > smallBody {
-		select {
-		case v.large <- struct{}{}:
-			defer func() { <-v.large }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	release, err := v.reserveBuffers(ctx, n)
+	if err != nil {
+		return nil, err
 	}
+	defer release()
 	if n > 0 {
 		ctx, cancel := context.WithCancel(ctx)
 		content, err := v.Service.Encryption.Read(ctx, v.Object, nil, offset, n)

@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"cmp"
+	"encoding/xml"
 	"net/http"
 	"strings"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
 const maxDocument = 256 << 10 // bytes
@@ -17,6 +20,27 @@ const maxDocument = 256 << 10 // bytes
 type Operations struct {
 	Store  Store
 	Access *access.Control
+}
+
+// GetBucketReplication returns the handler of GET ?replication. asStored answers all clients but mc, which finds the
+// target of a rule only by a name in MinIO's form.
+func (s Operations) GetBucketReplication(asStored request.Handler) request.Handler {
+	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+		if agent := r.UserAgent(); !strings.Contains(agent, "minio-go/") || !strings.Contains(agent, " mc") {
+			return asStored(w, r, on)
+		}
+		return s.Access.OfBucket(func(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
+			c, err := readRules(r.Context(), s.Store, r.BucketRef())
+			if err != nil || c.Rules == nil {
+				return cmp.Or[error](err, s3err.ReplicationConfigurationNotFound)
+			}
+			doc, err := xml.Marshal(c)
+			if err != nil {
+				return err
+			}
+			return request.WriteDocument(w, http.StatusOK, request.XMLType, doc)
+		})(w, r, on)
+	}
 }
 
 // PutBucketReplication handles PUT ?replication.

@@ -157,7 +157,7 @@ func TestRealMC(t *testing.T) {
 	converge()
 
 	arn := replication.ARN(ours.target())
-	mc(strings.TrimPrefix(theirs.url, "http://"), "replicate", "ls", "ours/photos")
+	mc(strings.TrimPrefix(theirs.url, "http://")+"/photos\n", "replicate", "ls", "ours/photos")
 	mc("online", "replicate", "status", "ours/photos")
 	mc("", "replicate", "update", "ours/photos", "--id", "all", "--remote-bucket", remote(theirs), "--replicate", "delete-marker,existing-objects")
 	mc("", "replicate", "resync", "start", "ours/photos", "--remote-bucket", arn)
@@ -171,6 +171,10 @@ func TestRealMC(t *testing.T) {
 	second := ozone(t).create(true)
 	mc("", "replicate", "add", "ours/photos", "--id", "second", "--priority", "2", "--remote-bucket", remote(second))
 	mc("", "replicate", "rm", "ours/photos", "--id", "second")
+	rules := must(ours.s3.GetBucketReplication(t.Context(), bucket))(t)
+	rules.Rules[0].Destination.Bucket = "arn:aws:s3:::" + bucket
+	check(t, ours.s3.SetBucketReplication(t.Context(), bucket, rules))
+	mc("Remote Bucket: "+strings.TrimPrefix(theirs.url, "http://")+"/photos\n", "replicate", "ls", "ours/photos")
 	mc("", "replicate", "rm", "ours/photos", "--all", "--force")
 	await(t, "the failed change is dropped", func() bool { return ours.target().Failed == 0 })
 }

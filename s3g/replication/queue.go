@@ -172,6 +172,7 @@ func merge(rows []client.Unsent) client.Unsent {
 	all := rows[0]
 	for _, row := range rows[1:] {
 		all.Written, all.Removed = all.Written || row.Written, all.Removed || row.Removed
+		all.Scanned = all.Scanned && row.Scanned
 		if !row.Date.IsZero() {
 			all.Date = row.Date
 		}

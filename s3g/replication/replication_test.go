@@ -359,9 +359,10 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 		to.create(false).put("deleted here", "own")
 		from.put("deleted here", "other")
 		from.remove("deleted here", "")
-		to.put("type", "same", minio.PutObjectOptions{ContentType: "text/old"})
+		old := minio.AdvancedPutOptions{SourceMTime: time.Now().Add(-time.Hour), ReplicationRequest: true}
+		to.put("type", "same", minio.PutObjectOptions{ContentType: "text/old", Internal: old})
 		from.put("type", "same", minio.PutObjectOptions{ContentType: "text/new"})
-		to.put("more", "same", minio.PutObjectOptions{UserMetadata: map[string]string{"Only": "there"}})
+		to.put("more", "same", minio.PutObjectOptions{UserMetadata: map[string]string{"Only": "there"}, Internal: old})
 		from.put("more", "same")
 		to.put("equal", "the same in everything")
 		from.put("equal", "the same in everything")
@@ -382,6 +383,64 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 		if from.settle(0); stat("kept").Size != 2 {
 			t.Error("the deleted version was replaced")
 		}
+	})
+}
+
+// TestResyncReplacesNothingNewer changes copies at the target in ways that leave their size as it is. The others must
+// count as equal, whatever their ETags are.
+func TestResyncReplacesNothingNewer(t *testing.T) {
+	atBoth(t, func(t *testing.T, to *site) {
+		from, sse := ozone(t).create(false), minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()}
+		target := from.replicateTo(to.create(true).url)
+		from.write("same/", false)
+		from.put("encrypted", "old", sse)
+		from.put("encrypted there", "old")
+		from.put("metadata", "old")
+		from.put("tags", "old", minio.PutObjectOptions{UserTags: map[string]string{"a": "old"}})
+		from.put("more tags", "old")
+		from.put("lost", "old")
+		from.settle(0)
+		to.remove("lost", to.versions("lost")[0].VersionID)
+		to.put("encrypted", "new", sse)
+		to.put("encrypted there", "new", sse)
+		to.put("metadata", "old", minio.PutObjectOptions{UserMetadata: map[string]string{"camera": "new"}})
+		to.tag("tags", "", map[string]string{"a": "new"})
+		to.tag("more tags", "", map[string]string{"a": "new"})
+		before := to.contents(true)
+		check(t, from.store.Client().ResyncTarget(t.Context(), target.Source, target.ID))
+		from.settle(5)
+		to.remove("lost", to.versions("lost")[0].VersionID)
+		if after := to.contents(true); !slices.Equal(before, after) {
+			t.Errorf("the target had\n%s\nand has\n%s", strings.Join(before, "\n"), strings.Join(after, "\n"))
+		}
+	})
+}
+
+// TestResyncKeepsLegalHolds: only a change of the hold here replaces the one at the target.
+func TestResyncKeepsLegalHolds(t *testing.T) {
+	atBoth(t, func(t *testing.T, to *site) {
+		from := ozone(t).create(true)
+		target := from.replicateTo(to.create(true).url)
+		hold := func(s *site, key string, status minio.LegalHoldStatus) {
+			check(t, s.s3.PutObjectLegalHold(t.Context(), bucket, key, minio.PutObjectLegalHoldOptions{Status: &status}))
+		}
+		for key, status := range map[string]minio.LegalHoldStatus{"held": "OFF", "released": "ON"} {
+			from.put(key, "content")
+			from.settle(0)
+			hold(from, key, status)
+		}
+		from.settle(0)
+		hold(to, "held", "ON")
+		hold(to, "released", "OFF")
+		before := to.contents(true)
+		check(t, from.store.Client().ResyncTarget(t.Context(), target.Source, target.ID))
+		if from.settle(2); !slices.Equal(before, to.contents(true)) {
+			t.Errorf("the target had %q, and has %q", before, to.contents(true))
+		}
+		hold(from, "held", "OFF")
+		hold(from, "released", "ON")
+		from.settle(2) // the failed ones are tried again only after a minute
+		wantEqual(from, to, true)
 	})
 }
 

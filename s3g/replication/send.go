@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,7 +16,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
@@ -30,10 +29,11 @@ func (r refusal) Error() string { return string(r) }
 type version struct {
 	*sender
 	client.Object
-	key   string
-	id    string // at the target; "" if it gets no versions
-	date  time.Time
-	class string
+	key     string
+	id      string // at the target; "" if it gets no versions
+	date    time.Time
+	class   string
+	scanned bool // it has not changed here, so it must not replace what may be newer at the target
 }
 
 // send makes a version at the target what it is here now. It returns the number of bytes that it has sent. Every
@@ -52,7 +52,7 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 		return 0, err
 	}
 	v := &version{sender: s, Object: o, key: change.Key, id: versionid.Dashed(change.VersionID),
-		date: cmp.Or(change.Date, o.Modified)}
+		date: cmp.Or(change.Date, o.Modified), scanned: change.Scanned}
 	if !t.Versions { // if the target has versions of its own, the last request must decide which one is current
 		v.date = time.Now()
 	}
@@ -99,14 +99,20 @@ func (v *version) checkKey(ctx context.Context) error {
 
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	if !change.Written {
-		there, ok := v.arrived(ctx)
-		if ok {
+		switch there, err := v.head(ctx); {
+		case s3client.Status(err) == http.StatusNotFound:
+		case err != nil:
+			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
+		case v.isCopy(there):
 			return 0, v.sendAttributes(ctx, there)
-		} else if v.id != "" && v.id != "null" && there.Get("Etag") != "" {
+		case v.id != "" && v.id != "null":
 			// Somebody has replaced one of the two under its id, and the target's may be the only true one.
 			return 0, refusal("the target has other content with the id of this version")
-		} else if v.newerThere(there) {
-			return 0, refusal("the target has a newer object: delete it there, or write this one again")
+		case v.newerThere(there):
+			if err := v.compareContent(ctx, there); err != nil {
+				return 0, err
+			}
+			return 0, v.sendAttributes(ctx, there)
 		}
 	}
 	if err = v.copy(ctx); err == nil {
@@ -115,21 +121,11 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 	// An earlier attempt may have succeeded. MinIO does not replace a version, and a lock may forbid it.
 	if status := s3client.Status(err); v.id != "" &&
 		(status == http.StatusPreconditionFailed || status == http.StatusForbidden) {
-		if there, ok := v.arrived(ctx); ok {
+		if there, err := v.head(ctx); err == nil && v.isCopy(there) {
 			return 0, v.sendAttributes(ctx, there)
 		}
 	}
 	return 0, err
-}
-
-// newerThere reports whether the target has other content that a client may have written there after this version.
-// Only a new write here may replace that, and not a scan.
-func (v *version) newerThere(there http.Header) bool {
-	date, err := http.ParseTime(there.Get("Last-Modified"))
-	keepsETag := there.Get(request.SSEHeader) == "" && len(v.parts()) == len(v.Parts)
-	differs := (keepsETag && there.Get("Etag") != request.Quote(v.ETag)) ||
-		there.Get("Content-Length") != strconv.FormatInt(v.Size, 10)
-	return err == nil && differs && !date.Before(v.Modified.Truncate(time.Second))
 }
 
 func (v *version) query() url.Values {
@@ -163,31 +159,6 @@ func notProxied() http.Header { return http.Header{"X-Minio-Source-Proxy-Request
 
 func (v *version) head(ctx context.Context) (http.Header, error) {
 	return v.request(ctx, s3client.Request{Method: http.MethodHead, Key: v.key, Query: v.query(), Header: notProxied()})
-}
-
-// arrived reports whether the target is known to have the content, and returns the headers of its copy.
-func (v *version) arrived(ctx context.Context) (http.Header, bool) {
-	h, err := v.head(ctx)
-	// An id stands for the content, whose ETag a store may change when it encrypts it.
-	sameContent := h.Get("Etag") == request.Quote(v.ETag) ||
-		(v.id != "" && v.id != "null" && h.Get(request.SSEHeader) != "")
-	return h, err == nil && sameContent && h.Get("Content-Length") == strconv.FormatInt(v.Size, 10) &&
-		(v.Encryption == nil || h.Get(request.SSEHeader) != "") && ((v.id != "" && v.id != "null") || v.sameMetadata(h))
-}
-
-// sameMetadata reports whether a copy with these headers has the metadata of the version, and no other.
-func (v *version) sameMetadata(there http.Header) bool {
-	own := v.metadataHeader()
-	for _, h := range []http.Header{own, there} {
-		for name := range h {
-			compared := strings.HasPrefix(name, "X-Amz-Meta-") || name == "Cache-Control" || own[name] != nil ||
-				(strings.HasPrefix(name, "Content-") && name != "Content-Length" && name != "Content-Security-Policy")
-			if compared && own.Get(name) != there.Get(name) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // remove deletes the version at the target, or the key if it gets no versions.

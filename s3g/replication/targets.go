@@ -136,23 +136,18 @@ func Remove(ctx context.Context, store Store, t client.Target) error {
 	return store.RemoveTarget(ctx, t.Source, t.ID)
 }
 
-// editRules changes the document with the rules of the bucket of a target.
-func editRules(ctx context.Context, store Store, t client.Target,
-	edit func(rules []rule, ofTarget func(rule) bool) []rule) error {
-	var c Configuration
-	doc, err := store.GetBucketDocument(ctx, t.Source, client.DocumentReplication, "")
+// readRules returns the rules of a bucket, if it has any. They name their targets in MinIO's form.
+func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Configuration, _ error) {
+	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentReplication, "")
 	if err == nil {
 		err = s3xml.Unmarshal(doc.Content, &c)
 	} else if errors.Is(err, ozerr.DocumentNotFound) {
 		err = nil
 	}
 	if err != nil {
-		return err
+		return c, err
 	}
-	targets, err := store.ListTargets(ctx, t.Source)
-	if err != nil {
-		return err
-	}
+	targets, err := store.ListTargets(ctx, ref)
 	// A name in AWS's form has become ambiguous if a younger target has a bucket with the same name.
 	for i, r := range c.Rules {
 		if at := slices.IndexFunc(targets, func(t client.Target) bool {
@@ -160,6 +155,16 @@ func editRules(ctx context.Context, store Store, t client.Target,
 		}); at >= 0 {
 			c.Rules[i].Destination.Bucket = ARN(targets[at])
 		}
+	}
+	return c, err
+}
+
+// editRules changes the document with the rules of the bucket of a target.
+func editRules(ctx context.Context, store Store, t client.Target,
+	edit func(rules []rule, ofTarget func(rule) bool) []rule) error {
+	c, err := readRules(ctx, store, t.Source)
+	if err != nil {
+		return err
 	}
 	if c.Rules = edit(c.Rules, func(r rule) bool { return r.Destination.Bucket == ARN(t) }); len(c.Rules) == 0 {
 		return store.SetReplicationRules(ctx, t.Source, nil, nil, "")
@@ -191,6 +196,11 @@ func Summary(t client.Target) string {
 		state = fmt.Sprintf("copying existing objects, %d changes waiting", t.Waiting)
 	case !t.Oldest.IsZero():
 		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
+	case t.Doubt != "":
+		state = "nothing waits"
+	}
+	if t.Doubt != "" {
+		state += "; " + t.Doubt
 	}
 	if t.Failed > 0 {
 		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)
