@@ -2,6 +2,8 @@ package integration
 
 import (
 	"bytes"
+	"crypto/md5"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -17,6 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -135,7 +138,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	chains, _ := filepath.Glob(usb + "/points/*")
 	check(t, os.Rename(chains[0], dir+"/chain")) // as MinIO shows it if an object has the name of the folder
 	check(t, os.WriteFile(chains[0], nil, 0o600))
-	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "hides the files")
+	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "may hide files")
 	check(t, os.Remove(chains[0]))
 	check(t, os.Rename(dir+"/chain", chains[0]))
 
@@ -322,6 +325,23 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	}
 	admin.run("backup verify "+place, "2 points can be restored")
 
+	if _, err := exec.LookPath("minio"); err == nil {
+		hide := func(key string) (undo func()) {
+			info, err := thief.PutObject(ctx, "vault", key, nil, 0, minio.PutObjectOptions{DisableContentSha256: true})
+			check(t, err)
+			deleteAsPending(t, address, key, info.VersionID)
+			return func() {
+				check(t, thief.RemoveObject(ctx, "vault", key, minio.RemoveObjectOptions{VersionID: info.VersionID}))
+			}
+		}
+		undo := hide(path.Dir(point))
+		admin.refuses("backup restore "+place+" "+dir+"/new", "MinIO does not list the object")
+		put("all/store/points/later/junk")
+		admin.refuses("backup verify "+place, "MinIO does not list the object")
+		removeVersions("all/store/points/later/junk", true)
+		undo()
+	}
+
 	const future = "-20991231T000000.000000Z"
 	for _, number := range []string{"/000000", "/000001", "/000002"} {
 		put(path.Dir(point) + number + future)
@@ -337,6 +357,22 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 		t.Error("no point was added")
 	}
 	admin.run("backup restore --incomplete "+place+" "+dir+"/new", "2 versions")
+}
+
+// deleteAsPending makes MinIO keep a version, but not list it.
+func deleteAsPending(t *testing.T, address, key, id string) {
+	doc := fmt.Sprintf("<Delete><Object><Key>%s</Key><VersionId>%s</VersionId>"+
+		"<VersionPurgeStatuses>arn=PENDING;</VersionPurgeStatuses></Object></Delete>", key, id)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/vault?delete=", strings.NewReader(doc))
+	check(t, err)
+	sum := md5.Sum([]byte(doc))
+	req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+	req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+	resp, err := http.DefaultClient.Do(signer.SignV4(*req, "vault", "vault-secret", "", "us-east-1"))
+	check(t, err)
+	if check(t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
+		t.Fatal(resp.Status)
+	}
 }
 
 // startVault starts a store with the bucket "vault", which has object lock, and returns its address.

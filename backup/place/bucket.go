@@ -23,6 +23,8 @@ type s3Bucket struct {
 	s3             *minio.Client
 	bucket, prefix string // the prefix is "" or ends with a slash
 	attacked       time.Time
+	transport      http.RoundTripper
+	wary           bool
 }
 
 func openBucket(o Options) (*s3Bucket, error) {
@@ -42,7 +44,7 @@ func openBucket(o Options) (*s3Bucket, error) {
 	if err != nil || bucket == "" || (scheme != "http" && scheme != "https") { // err may quote a part of the secret
 		return nil, errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
 	}
-	return &s3Bucket{s3, bucket, prefix, o.Attacked}, nil
+	return &s3Bucket{s3, bucket, prefix, o.Attacked, o.Transport, o.Wary}, nil
 }
 
 func (b *s3Bucket) String() string { return strings.TrimSuffix(b.address(b.prefix), "/") }

@@ -8,13 +8,15 @@ import (
 	"strings"
 )
 
-// ErrHidden is wrapped by the error for an object or a delete marker that has the name of a folder. MinIO does not
-// list what is in such a folder, so whoever can write to the bucket can hide files in this way, even locked ones.
-var ErrHidden = errors.New("has the name of a folder of the backup, so MinIO hides the files in that folder")
+// ErrHidden is wrapped by the error for a listing that may lack files. MinIO does not list what is in a folder if an
+// object or a delete marker has its name, so whoever can write to the bucket can hide files, even locked ones.
+var ErrHidden = errors.New("it may hide files of the backup")
+
+const seeDocs = `see "Against ransomware" in docs/backup.md`
 
 func hiddenBy(address string) error {
-	return fmt.Errorf(`the object or delete marker %s %w: remove all versions of that one name (see "Against `+
-		`ransomware" in docs/backup.md)`, address, ErrHidden)
+	return fmt.Errorf("the object or delete marker %s has the name of a folder, so %w: remove all versions of that "+
+		"one name (%s)", address, ErrHidden, seeDocs)
 }
 
 // UnlessHidden returns err, unless that is ErrHidden. It is for callers that can do with the files that are listed.
@@ -35,14 +37,15 @@ func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[nam
 // some may be hidden, it returns the others and ErrHidden. One listing decides both, because a delete marker can be
 // added and removed at any moment.
 func (p *Place) List(ctx context.Context, folder string) (Files, error) {
-	versions, err := p.files.list(ctx, strings.TrimSuffix(folder, "/"))
+	name := strings.TrimSuffix(folder, "/")
+	versions, err := p.files.list(ctx, name)
 	if err != nil {
 		return nil, p.explain("list", folder, err)
 	}
 	files, hidden := Files{}, error(nil)
 	for _, v := range versions {
 		rest, inside := strings.CutPrefix(v.name, folder)
-		if v.name+"/" == folder || (inside && rest >= "0" && rest[0] <= '9' && !strings.Contains(rest, "/")) {
+		if v.name == name || (inside && rest >= "0" && rest[0] <= '9' && !strings.Contains(rest, "/")) {
 			hidden = hiddenBy(p.String() + "/" + v.name)
 		} else if inside && !v.void {
 			files[v.name] = append(files[v.name], plainSize(v.size))
@@ -53,10 +56,15 @@ func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 			return nil, err
 		}
 	}
-	if hidden != nil {
-		return files, hidden
+	if hidden == nil {
+		hidden = p.checkPrefix(ctx)
 	}
-	return files, p.checkPrefix(ctx)
+	if b, ok := p.files.(*s3Bucket); ok && b.wary && hidden == nil {
+		if hidden = b.findUnlisted(ctx, name, versions); UnlessHidden(hidden) != nil {
+			return nil, p.explain("list", folder, hidden)
+		}
+	}
+	return files, hidden
 }
 
 // checkPrefix returns ErrHidden if something has the name of the backup's own folder, or of one above it. That hides

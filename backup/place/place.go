@@ -62,6 +62,8 @@ type Options struct {
 	Password string
 	// Attacked hides all that was stored after it, unless it is zero. An attacker may have known the password.
 	Attacked time.Time
+	// Wary makes List look for objects that MinIO keeps but does not list. That takes a request for each subfolder.
+	Wary bool
 	// Transport makes the requests to a bucket; nil: the default one.
 	Transport http.RoundTripper
 }

@@ -53,7 +53,7 @@ func open(ctx context.Context, s *cli.Session, address string,
 		return nil, nil, err
 	}
 	where := backup.FromConf(settings).Place(address)
-	where.Attacked = attacked
+	where.Attacked, where.Wary = attacked, true
 	at, err := place.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
