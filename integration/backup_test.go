@@ -227,7 +227,8 @@ func TestFireInACluster(t *testing.T) {
 	p.check(restored.Endpoint)
 }
 
-// TestReplicaIsUncheckedAfterARestore restores an object that the original has deleted at its replica.
+// TestReplicaIsUncheckedAfterARestore restores an object that the original has deleted at its replica. Both
+// have several disks.
 func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 	t.Parallel()
 	dir, other := t.TempDir(), startLocal(t, t.TempDir())
@@ -243,7 +244,7 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 		check(t, resp.Body.Close())
 		return resp
 	}
-	store, admin := start("/old")
+	store, admin := start("/old{1...4}")
 	send("PUT", other, "/copies")
 	send("PUT", store, "/photos")
 	send("PUT", store, "/photos/key")
@@ -254,8 +255,8 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 	admin.run("replicate wait photos")
 	store.kill()
 
-	admin.run("backup restore " + dir + "/usb " + dir + "/new")
-	store, admin = start("/new", "-D", "mini.backup.from="+dir+"/usb")
+	admin.run("backup restore " + dir + "/usb " + dir + "/new{1...4}")
+	store, admin = start("/new{1...4}", "-D", "mini.backup.from="+dir+"/usb")
 	const advice = `"ozone replicate resync photos"`
 	admin.run("backup resume", advice)
 	admin.run("replicate ls photos", "not checked", advice)

@@ -26,8 +26,8 @@ func (f folder) String() string { return string(f) }
 
 func (f folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
 
-// unlessHanging returns the result of op. A system call on a disk that hangs cannot be interrupted, so op is left behind
-// if it still runs a second after ctx has ended.
+// unlessHanging returns the result of op. A system call on a disk that hangs cannot be interrupted, so op is left
+// behind if it still runs a second after ctx has ended.
 func unlessHanging[T any](ctx context.Context, op func() (T, error)) (none T, _ error) {
 	if ctx.Err() != nil {
 		return none, ctx.Err()
