@@ -3,6 +3,7 @@ package blocks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -144,8 +145,22 @@ func (a *allocator) working(r allocRequest) int {
 	return a.view.Usable(failed, 0)
 }
 
-// lease leases blocks. It creates containers if too few are open.
-func (a *allocator) lease(ctx context.Context, r allocRequest) (_ *ompb.BlockLeases, err error) {
+// errChanged means that a datanode became full or failed while a container was created on it.
+var errChanged = errors.New("datanodes changed during the allocation")
+
+// lease leases blocks. If the datanodes change meanwhile, it begins again, because others may have room, and because
+// the writer waits only if it learns that they are full.
+func (a *allocator) lease(ctx context.Context, r allocRequest) (*ompb.BlockLeases, error) {
+	const attempts = 4
+	for i := 1; ; i++ {
+		if leases, err := a.tryLease(ctx, r); !errors.Is(err, errChanged) || i == attempts {
+			return leases, err
+		}
+	}
+}
+
+// tryLease leases blocks. It creates containers if too few are open.
+func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.BlockLeases, err error) {
 	if r.layout, err = a.layout(r); err != nil {
 		return nil, err
 	}
@@ -253,8 +268,7 @@ func (a *allocator) grow(ctx context.Context, r allocRequest, target int) ([]*op
 		usable = a.usable(r)
 	}
 	if len(usable) == 0 {
-		return nil, ozerr.New(ozerr.Unavailable,
-			"could not create a container: datanodes changed during the allocation")
+		return nil, ozerr.Wrap(ozerr.Unavailable, errChanged, "could not create a container")
 	}
 	return usable, nil
 }

@@ -89,7 +89,7 @@ func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
 	if nodes := a.nodes.Find(ids); len(nodes) == r.layout.Shards() {
 		return nodes, nil
 	}
-	return nil, ozerr.New(ozerr.Unavailable, "could not create a container: datanodes changed during the allocation")
+	return nil, ozerr.Wrap(ozerr.Unavailable, errChanged, "could not create a container")
 }
 
 // A shard takes at most a share of its disk, so that disks fill evenly, and a conversion or a move finds room.
