@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -25,6 +26,16 @@ var historySeed = flag.Uint64("history.seed", 1, "of TestHistoryAgainstAModel")
 type modelObject struct {
 	content     string
 	write, stay int
+	writer      string
+	restored    bool // by an undo
+	foreign     bool // of a deleted object: someone other than its writer has deleted it
+}
+
+// modelChange is a write or a deletion of a key, but not an append.
+type modelChange struct {
+	step   int
+	user   string
+	before *modelObject // nil: the key was missing
 }
 
 type modelState map[string]modelObject
@@ -33,11 +44,13 @@ type modelBucket struct {
 	name      string
 	versioned bool
 	now       modelState
+	changes   map[string][]modelChange
 	snapshots []*modelSnapshot
 }
 
 type modelSnapshot struct {
 	name    string
+	step    int
 	state   modelState
 	deleted modelState // the last version of each key that was deleted since
 	purged  bool       // it lacks objects, so an exact undo deletes none
@@ -47,28 +60,32 @@ type historyModel struct {
 	*town
 	*rand.Rand
 	step    int
+	suspect string // whose changes are undone separately
+	actor   string // of this step
 	buckets []*modelBucket
 	trace   []string
 }
 
 var modelKeys = []string{"a", "b", "dir/c", "dir/d", "dir/e/f", "z"}
 
-// TestHistoryAgainstAModel compares undo, exact undo, the undo of an undo, forks and purges with the model.
+// TestHistoryAgainstAModel compares undo, exact undo, the undo of one user and of an undo, forks and purges with the model.
 func TestHistoryAgainstAModel(t *testing.T) {
 	steps := 10_000
 	if testing.Short() || testenv.Race {
 		steps = 500
 	}
 	m := &historyModel{town: newTown(t), Rand: rand.New(rand.NewPCG(*historySeed, 0))}
+	m.suspect = m.clerk("s3:*")
 	m.ok("root", "PUT /plain", "")
 	m.ok("root", "PUT /versioned", "")
 	m.ok("root", "PUT /versioned?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	m.buckets = []*modelBucket{{name: "plain", now: modelState{}}, {name: "versioned", versioned: true, now: modelState{}}}
 	operations := []func(*modelBucket){
-		m.put, m.put, m.put, m.put, m.put, m.remove, m.remove, m.remove, m.appendTo, m.takeSnapshot,
-		m.undoChanges, m.undoChanges, m.forkBucket, m.purge, m.readSnapshot,
+		m.put, m.put, m.put, m.put, m.put, m.remove, m.remove, m.remove, m.appendTo, m.appendTo, m.appendTo, m.takeSnapshot,
+		m.undoChanges, m.undoChanges, m.undoSuspect, m.undoSuspect, m.forkBucket, m.purge, m.readSnapshot,
 	}
 	for m.step = 1; m.step <= steps && !t.Failed(); m.step++ {
+		m.actor = "root"
 		pick(m, operations)(pick(m, m.buckets))
 	}
 	if t.Failed() {
@@ -79,18 +96,33 @@ func TestHistoryAgainstAModel(t *testing.T) {
 func pick[T any](m *historyModel, all []T) T { return all[m.IntN(len(all))] }
 
 func (m *historyModel) send(op, body string, header ...string) string {
-	m.trace = append(m.trace, fmt.Sprint(m.step, " ", op, " ", header))
-	return m.ok("root", op, body, header...)
+	m.trace = append(m.trace, fmt.Sprint(m.step, " ", m.actor, " ", op, " ", header))
+	return m.ok(m.actor, op, body, header...)
+}
+
+// pickKey chooses who changes which key.
+func (m *historyModel) pickKey() string {
+	m.actor = pick(m, []string{"root", m.suspect})
+	return pick(m, modelKeys)
 }
 
 // set gives a key an object, or with nil deletes it.
 func (m *historyModel) set(b *modelBucket, key string, o *modelObject) {
+	if b.changes == nil {
+		b.changes = map[string][]modelChange{}
+	}
+	if old, ok := b.now[key]; ok {
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old})
+	} else if o != nil {
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil})
+	}
 	if o != nil {
-		b.now[key] = modelObject{o.content, o.write, m.Int()}
+		b.now[key] = modelObject{content: o.content, write: o.write, stay: m.Int(), writer: m.actor, restored: o.write != m.step}
 		return
 	}
 	if old, ok := b.now[key]; ok {
 		delete(b.now, key)
+		old.foreign = old.writer != m.actor
 		for _, s := range b.snapshots {
 			s.deleted[key] = old
 		}
@@ -98,15 +130,15 @@ func (m *historyModel) set(b *modelBucket, key string, o *modelObject) {
 }
 
 func (m *historyModel) put(b *modelBucket) {
-	key, content := pick(m, modelKeys), fmt.Sprint("written in step ", m.step)
+	key, content := m.pickKey(), fmt.Sprint("written in step ", m.step)
 	m.send("PUT /"+b.name+"/"+key, content)
 	m.set(b, key, &modelObject{content: content, write: m.step})
 }
 
 func (m *historyModel) appendTo(b *modelBucket) {
-	key := pick(m, modelKeys)
+	key := m.pickKey()
 	if o, ok := b.now[key]; ok && !b.versioned {
-		more := fmt.Sprint("+", m.step)
+		more := fmt.Sprint("+", m.actor, " ", m.step)
 		m.send("PUT /"+b.name+"/"+key, more, "x-amz-write-offset-bytes", fmt.Sprint(len(o.content)))
 		o.content += more
 		b.now[key] = o
@@ -114,13 +146,16 @@ func (m *historyModel) appendTo(b *modelBucket) {
 }
 
 func (m *historyModel) remove(b *modelBucket) {
-	key := pick(m, modelKeys)
+	key := m.pickKey()
+	if b.versioned && b.now[key].restored { // the model does not know whether the undo has made a new version
+		m.actor = "root"
+	}
 	m.send("DELETE /"+b.name+"/"+key, "")
 	m.set(b, key, nil)
 }
 
 func (m *historyModel) takeSnapshot(b *modelBucket) {
-	s := &modelSnapshot{fmt.Sprint("s", m.step), maps.Clone(b.now), modelState{}, false}
+	s := &modelSnapshot{fmt.Sprint("s", m.step), m.step, maps.Clone(b.now), modelState{}, false}
 	m.send("PUT /"+b.name+"?ozone-snapshot="+s.name, "")
 	if b.snapshots = append(b.snapshots, s); len(b.snapshots) > 4 {
 		if err := m.cluster.Client().DeleteSnapshot(m.Context(), client.S3Bucket(b.name), b.snapshots[0].name); err != nil {
@@ -167,10 +202,65 @@ func (m *historyModel) undoInModel(b *modelBucket, s *modelSnapshot, prefix, mod
 			m.set(b, key, &then)
 		case mode == "&exact" && !s.purged:
 			m.set(b, key, nil)
-		case mode == "&all" && !exists && wasDeleted:
+		case mode != "&exact" && (mode == "&all" || last.foreign) && !exists && wasDeleted:
 			m.set(b, key, &last)
 		}
 	}
+}
+
+// undoSuspect undoes what one user has done to a key whose past is never purged.
+func (m *historyModel) undoSuspect(b *modelBucket) {
+	if len(b.snapshots) == 0 {
+		return
+	}
+	s, key, mode := pick(m, b.snapshots), pick(m, []string{"b", "dir/c", "dir/d"}), pick(m, []string{"", "&exact"})
+	m.send("POST /"+b.name+"?ozone-undo="+s.name+"&prefix="+key+"&by="+m.suspect+mode, "")
+	now, exists := b.now[key]
+	_, existed := s.state[key]
+	switch found := m.foundBySuspect(b, key, s.step); {
+	case found != nil:
+		if o := m.withoutSuspectsAppends(*found, s.step); o.content != now.content {
+			m.set(b, key, &o)
+		}
+	case mode == "" || !exists:
+	case !existed && b.changes[key][len(b.changes[key])-1].user == m.suspect:
+		if !s.purged {
+			m.set(b, key, nil)
+		}
+	default:
+		if o := m.withoutSuspectsAppends(now, s.step); o != now {
+			m.set(b, key, &o)
+		}
+	}
+	m.compare(b.name, "", b.now)
+}
+
+// foundBySuspect returns what a key had before the suspect's last series of changes after a step, or nil. An undo that
+// has brought back what the suspect had written and deleted does not end the series.
+func (m *historyModel) foundBySuspect(b *modelBucket, key string, since int) (found *modelObject) {
+	log, after := b.changes[key], new(b.now[key])
+	for i := len(log) - 1; i >= 0 && log[i].step > since; i-- {
+		own := i >= 2 && log[i].before == nil && log[i-1].user == m.suspect && log[i-2].user == m.suspect &&
+			log[i-1].step > since && log[i-1].before.content == after.content
+		if log[i].user != m.suspect && !own {
+			break
+		}
+		found, after = log[i].before, log[i].before
+	}
+	return found
+}
+
+// withoutSuspectsAppends ends an object before the suspect's first append after a step.
+func (m *historyModel) withoutSuspectsAppends(o modelObject, since int) modelObject {
+	parts := strings.Split(o.content, "+")
+	for i, part := range parts {
+		user, number, _ := strings.Cut(part, " ")
+		if step, _ := strconv.Atoi(number); user == m.suspect && step > since {
+			o.content = strings.Join(parts[:i], "+")
+			break
+		}
+	}
+	return o
 }
 
 // forkBucket replaces the model's third bucket with a fork of one of the first two.

@@ -95,6 +95,8 @@ func TestUndoAsks(t *testing.T) {
 	}
 	ozone("undo photos", "3\n", 255, "answer with a number")
 	ozone("undo photos/holiday", "1\nno\n", 255, "holiday/beach", "Would restore 2 keys", "nothing was changed")
+	ozone("undo photos --exact", "2\nno\n", 255, "all that backup has deleted", "in the whole bucket, from then until now")
+	ozone("undo photos/holiday --exact", "1\nno\n", 255, "in all of holiday/")
 	ozone("undo photos --at 5m", "", 0, "overwritten since, so only a later one helps: notes",
 		"temporary keys: holiday/beach and 1 other", "backup overwrote notes")
 	ozone("undo photos --at 5m --exact -y", "", 255, "exists only since")

@@ -63,7 +63,8 @@ func (u *undo) choose(ctx context.Context, a cli.URI, missing error) error {
 	case len(all) == 0 && (u.bucket.History == nil || u.bucket.History.Window == 0):
 		return u.s.Printf("Bucket %s has no undo window. With --at, you can go back to a snapshot.\n", a.Bucket)
 	case len(all) == 0:
-		return u.s.Printf("The history of %s has no deleted or overwritten objects%s.\n", a.Bucket, u.selection())
+		return u.s.Printf("The history of %s has no deleted or overwritten objects%s.\n"+
+			"To undo appends and new keys, use --at with --exact.\n", a.Bucket, u.selection())
 	}
 	now := time.Now()
 	fmt.Fprintf(u.s.Out, "Deleted and overwritten in %s (it is now %s):\n", a.Bucket, now.Format("15:04 MST"))
@@ -99,6 +100,7 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 		in.Undo.Exact, in.Undo.ShortLived = u.options.Exact, u.options.ShortLived
 		if in.Undo.Exact { // a ransom note is written after the last overwrite, and maybe in another folder
 			in.Undo.Until, in.Undo.Prefix = client.Moment{}, u.options.Prefix
+			u.explainExact(in.Undo)
 		}
 		u.options = in.Undo
 		return u.confirmAndRestore(ctx)
@@ -119,6 +121,16 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 	}
 	u.options = client.UndoOptions{At: in.Undo.At, Prefix: u.options.Prefix}
 	return u.undelete(ctx, *in.deleted, "")
+}
+
+// explainExact says that an exact undo goes beyond the line that was chosen.
+func (u *undo) explainExact(o client.UndoOptions) {
+	where := "the whole bucket"
+	if o.Prefix != "" {
+		where = "all of " + o.Prefix
+	}
+	fmt.Fprintf(u.s.Out, "With --exact, this undoes more than that line: all that %s has deleted, overwritten,\n"+
+		"created or appended in %s, from then until now.\n", cmp.Or(o.By, "anyone"), where)
 }
 
 // hint says what else could be undone, after an undo that has found nothing.

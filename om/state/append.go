@@ -7,6 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"google.golang.org/protobuf/proto"
 )
 
 // appendKey adds the blocks of r to the current version of a key, which stays the same otherwise. As
@@ -41,6 +42,12 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 			Index: c.index, Generation: k.Generation, Ordinal: k.Ordinal, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
 			Single: k.Appends == nil && len(k.Parts) == 0,
 		}
+		if FeatureLevel(c.tx) >= StrictLevel {
+			p.Before.User = c.actor()
+		}
+	}
+	if proto.Size(p) > maxPart {
+		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums of the append and the name of its user are too long")
 	}
 	parts, err := addPart(k, p)
 	if err != nil {

@@ -42,7 +42,7 @@ const UndoLevel = 4
 // thinning prefers short-lived versions.
 const GuardLevel = 4
 
-// StrictLevel is the feature level from which appends have an age of their own, and S3 clients can neither
+// StrictLevel is the feature level from which appends have a user and an age of their own, and S3 clients can neither
 // end a schedule of snapshots nor hide their list.
 const StrictLevel = 6
 

@@ -17,8 +17,9 @@ const (
 
 	// With these limits, 512 parts fit into a body row.
 	maxChecksums = 8
-	maxAlgorithm = 24  // bytes of a checksum's algorithm or type, or of a storage class
-	maxDigest    = 128 // bytes of an etag or a checksum: the length of a SHA-512 in hex
+	maxAlgorithm = 24   // bytes of a checksum's algorithm or type, or of a storage class
+	maxDigest    = 128  // bytes of an etag or a checksum: the length of a SHA-512 in hex
+	maxPart      = 2000 // bytes of an appended part, which also has the name of its user
 
 	maxMessage = 512 // bytes of an error message; a stored response can contain a thousand
 )

@@ -1,10 +1,13 @@
 package state
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -171,8 +174,13 @@ func TestUndoOfAnUndoKeepsOtherWork(t *testing.T) {
 		after := atIndex(m.index)
 		m.put("bkt", "b", 5)
 		m.must(by("admin", commit("bkt", "c", nil, block(6, 6))))
+		want := []string{"b 5", "c 6", "during 4"}
+		if versioning == "" {
+			m.must(appendAt("bkt", "a", 1, block(7, 70)))
+			want = slices.Insert(want, 0, "a 71")
+		}
 		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: before, Until: after, By: "admin", Exact: true})
-		m.wantKeys("bkt", nil, "b 5", "c 6", "during 4")
+		m.wantKeys("bkt", nil, want...)
 	}
 }
 
@@ -286,6 +294,7 @@ func TestExactUndoAfterThinning(t *testing.T) {
 	m.put("bkt", "intact", 5)
 	at := m.thisState()
 	m.must(by("mallory", ompb.New(&ompb.RenameKey{Ref: ref("bkt"), Key: "intact", To: "renamed"})))
+	m.must(by("mallory", appendAt("bkt", "renamed", 5, block(6, 60))))
 	m.must(by("mallory", remove("bkt", "old", "young")))
 	m.must(by("mallory", commit("bkt", "junk", nil, block(3, 3))))
 	m.must(by("bob", commit("bkt", "work", nil, block(4, 4))))
@@ -321,7 +330,7 @@ func TestThinningCutsOffAppends(t *testing.T) {
 	m.wantKeys("bkt", nil, "k 21")
 	at = m.thisState()
 	m.must(by("mallory", appendAt("bkt", "k", 21, block(4, 4000))))
-	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
 	m.wantKeys("bkt", nil, "k 21")
 }
 
@@ -355,4 +364,56 @@ func TestFutureIndexIsRefused(t *testing.T) {
 	m.put("bkt", "k", 1)
 	m.wants(ompb.New(&ompb.GetKey{Ref: ref("bkt"), Key: "k", At: &ompb.At{Point: &ompb.At_Index{Index: 1 << 40}}}),
 		ozerr.InvalidRequest)
+}
+
+func TestUndoOfOneUsersAppends(t *testing.T) {
+	m, id := undoMachine(t), uint64(100)
+	appends := func(user, key string, offset, size uint64) {
+		id++
+		m.must(by(user, appendAt("bkt", key, offset, block(id, size))))
+	}
+	for _, key := range []string{"buried", "deleted", "other", "replaced"} {
+		appends("mallory", key, 0, 1)
+	}
+	appends("mallory", "deleted", 1, 2)
+	at := m.thisState()
+	appends("bob", "buried", 1, 10)
+	appends("mallory", "buried", 11, 100)
+	appends("bob", "buried", 111, 10)
+	appends("mallory", "deleted", 3, 100)
+	m.must(by("mallory", remove("bkt", "deleted")))
+	appends("bob", "other", 1, 10)
+	m.must(by("bob", commit("bkt", "replaced", nil, block(20, 20))))
+	appends("mallory", "replaced", 20, 100)
+	appends("bob", "new", 0, 30)
+	appends("mallory", "new", 30, 100)
+	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory"}
+	m.undo(r)
+	m.wantKeys("bkt", nil, "buried 121", "deleted 3", "new 130", "other 11", "replaced 120")
+	r.Exact = true
+	for _, want := range []int{3, 0} {
+		if n := m.undo(r); n != want {
+			t.Errorf("%d steps, want %d", n, want)
+		}
+		m.wantKeys("bkt", nil, "buried 11", "deleted 3", "new 30", "other 11", "replaced 20")
+	}
+}
+
+// A rename puts 512 appended parts into one body row, each with the name of its user.
+func TestAppendsOfAUserWithALongName(t *testing.T) {
+	m, user := undoMachine(t), strings.Repeat("u", maxName)
+	sum := &ompb.Checksum{
+		Algorithm: strings.Repeat("a", maxAlgorithm), Type: strings.Repeat("t", maxAlgorithm), Value: strings.Repeat("v", maxDigest),
+	}
+	const parts = 2 * table.BodyPieces
+	with := func(n uint64, checksums int) *ompb.Request {
+		req := by(user, appendAt("bkt", "k", n, block(n+1, 1)))
+		req.GetCommitKey().Checksums = slices.Repeat([]*ompb.Checksum{sum}, checksums)
+		return req
+	}
+	for n := range uint64(parts) {
+		m.must(with(n, 4))
+	}
+	m.wants(with(parts, maxChecksums), ozerr.InvalidArgument)
+	m.must(rename("bkt", "k", "renamed"))
 }

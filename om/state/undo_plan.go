@@ -198,9 +198,9 @@ func (u *undoPlanner) wasErased(p pastRow) bool {
 }
 
 // hides reports whether v is a delete marker that would hide cur, an object that a user has brought back by removing
-// the marker. Only an exact undo removes objects.
+// the marker. Only an exact undo to a complete state removes objects.
 func (u *undoPlanner) hides(v, cur *ompb.KeyInfo) bool {
-	return v.DeleteMarker && !u.r.Exact && cur != nil && currentSince(cur) <= u.began &&
+	return v.DeleteMarker && (!u.r.Exact || !u.deletes) && cur != nil && currentSince(cur) <= u.began &&
 		positionOf(cur).older(positionOf(v))
 }
 
@@ -213,14 +213,15 @@ func (u *undoPlanner) removal(p pastRow) *ompb.Removal {
 func (u *undoPlanner) currentStep(key string, past []pastVersion, cur *ompb.KeyInfo) *ompb.UndoStep {
 	var step *ompb.UndoStep
 	first, removed := u.firstCurrent(slices.All(past))
-	if u.firstChange(first, cur) > u.until || (u.r.Exact && cur != nil && currentSince(cur) > u.until) {
+	changedLater := cur != nil && max(currentSince(cur), cur.Generation) > u.until // also by an append
+	if u.firstChange(first, cur) > u.until || (u.r.Exact && changedLater) {
 		return nil
 	}
 	if removed {
 		step = u.pastStep(past, first, cur)
 	}
-	if existed := removed && currentSince(first.version) <= u.at; step == nil && u.r.Exact && cur != nil && !existed {
-		step = u.exactStep(cur)
+	if step == nil && u.r.Exact && cur != nil {
+		step = u.exactStep(cur, removed && currentSince(first.version) <= u.at)
 	}
 	switch {
 	case step == nil:
@@ -257,7 +258,7 @@ func (u *undoPlanner) pastStep(past []pastVersion, first pastRow, cur *ompb.KeyI
 	existed := currentSince(first.version) <= u.existed
 	switch {
 	case u.r.By != "":
-		return u.usersStep(past, first, cur)
+		return u.usersStep(past, cur)
 	case u.refill && cur != nil:
 		sameContent := func(p pastVersion) bool { return u.read(p).version.Etag == cur.Etag }
 		if u.source != u.bucket && !sameContent(first.pastVersion) && !sameContent(past[len(past)-1]) {
@@ -286,29 +287,43 @@ func (u *undoPlanner) pastStep(past []pastVersion, first pastRow, cur *ompb.KeyI
 }
 
 // exactStep returns the step of an exact undo for a key that gets back no past version: it is deleted if it was
-// created after the moment, and loses what was appended otherwise.
-func (u *undoPlanner) exactStep(cur *ompb.KeyInfo) *ompb.UndoStep {
-	if cmp.Or(u.r.By, writer(cur)) != writer(cur) {
-		return nil
-	}
+// created after the moment, and loses what was appended otherwise. existed says that it had another version then.
+func (u *undoPlanner) exactStep(cur *ompb.KeyInfo, existed bool) *ompb.UndoStep {
 	step := &ompb.UndoStep{
 		Restore: &ompb.KeyToRestore{Key: cur.Key}, Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: writer(cur),
 	}
 	switch {
-	case currentSince(cur) > u.at && !u.deletes: // the key may have had a version that is gone
+	case currentSince(cur) <= u.at, existed, cmp.Or(u.r.By, writer(cur)) != writer(cur):
+	case !u.deletes: // the key may have had a version that is gone
 		return nil
-	case currentSince(cur) > u.at && u.plan.Incomplete && writtenIndex(cur) <= u.at: // only renamed or copied
-		return nil
-	case currentSince(cur) > u.at:
-		step.Restore.Delete = true
-	case cur.Generation > u.at:
-		step.Restore.AtIndex = u.at
-		step.Version = cmp.Or(u.c.toRestore(u.bucket, step.Restore), cur)
-		step.Version.Blocks, step.Version.Parts = nil, nil
+	case u.plan.Incomplete && writtenIndex(cur) <= u.at: // it was only renamed or copied, and the original may be gone
 	default:
+		step.Restore.Delete = true
+		return step
+	}
+	cut := u.cutAppends(step)
+	if cut == nil {
 		return nil
 	}
+	step.RemovedBy = cmp.Or(cut.User, step.RemovedBy)
 	return step
+}
+
+// cutAppends ends the version of a step before the first append after the moment, and returns that append or nil. With
+// u.r.By, only the appends of that user count, but what others have appended after them goes too.
+func (u *undoPlanner) cutAppends(step *ompb.UndoStep) *ompb.BeforeAppend {
+	if step.Version.Generation <= u.at {
+		return nil
+	}
+	v := u.c.toRestore(u.bucket, step.Restore)
+	for _, p := range v.GetParts() {
+		if a := p.Before; a.GetIndex() > u.at && cmp.Or(u.r.By, a.User) == a.User {
+			step.Restore.AtIndex, step.Version = a.Index-1, withoutAppends(v, a.Index-1)
+			step.Version.Blocks, step.Version.Parts = nil, nil
+			return a
+		}
+	}
+	return nil
 }
 
 // isRestored reports whether a key already holds the data that a step would give it.
@@ -317,30 +332,32 @@ func (u *undoPlanner) isRestored(r *ompb.KeyToRestore) bool {
 }
 
 // usersStep returns the step for the version that u.r.By found before the last changes of a key, nil if
-// another user has changed the key since. first is the first of the past versions that was current.
-func (u *undoPlanner) usersStep(past []pastVersion, first pastRow, cur *ompb.KeyInfo) *ompb.UndoStep {
+// another user has deleted or overwritten the key since.
+func (u *undoPlanner) usersStep(past []pastVersion, cur *ompb.KeyInfo) *ompb.UndoStep {
 	var found pastRow
+	created := true // the key was missing before the version that was found
 	for _, name := range slices.Backward(past) {
-		p := u.read(name)
+		p, next := u.read(name), cmp.Or(found.version, cur)
 		if !wasCurrent(p.version, p.removed) {
 			continue
 		}
-		if found.version == nil && cur != nil && currentSince(cur) > p.removed.generation && writer(cur) != u.r.By &&
-			!u.isUsersWork(cur, p.version) {
-			return nil // another user has created the key again
-		}
-		if u.removal(p).GetUser() != u.r.By {
+		gap := next != nil && currentSince(next) > p.removed.generation
+		if u.removal(p).GetUser() != u.r.By || (gap && writer(next) != u.r.By && !u.isUsersWork(next, p.version)) {
+			created = gap
 			break
 		}
 		found = p
 	}
-	switch v := found.version; {
-	case v == nil, found.removed.generation > u.until:
+	if found.version == nil || found.removed.generation > u.until {
 		return nil
-	case (cur != nil || u.r.Exact) && currentSince(v) > u.at && writer(v) == u.r.By && found.removed == first.removed:
-		return nil // the user has created the key
 	}
-	return u.step(found)
+	step := u.step(found)
+	if own := created && currentSince(found.version) > u.at && writer(found.version) == u.r.By; !own {
+		u.cutAppends(step)
+	} else if cur != nil || u.r.Exact {
+		return nil
+	}
+	return step
 }
 
 // isUsersWork reports whether cur is a past version that u.r.By has written, and that an earlier undo has brought back.

@@ -15978,7 +15978,8 @@ type PlanUndo struct {
 	At            *At                    `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
 	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Only keys that this user (Request.actor) was the last to delete or overwrite. They get back the
-	// version that the user found, even if another user wrote it after `at`. "": all users.
+	// version that the user found, even if another user wrote it after `at`. With `exact`, also
+	// keys to which the user has appended. "": all users.
 	By               string `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
 	After            []byte `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                                  // UndoPlan.next of the previous page
 	Limit            uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`                                                 // 0: 1000, the maximum
@@ -18580,6 +18581,7 @@ type BeforeAppend struct {
 	ModifiedNs    int64                  `protobuf:"varint,4,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
 	Etag          string                 `protobuf:"bytes,5,opt,name=etag,proto3" json:"etag,omitempty"`
 	Single        bool                   `protobuf:"varint,6,opt,name=single,proto3" json:"single,omitempty"` // it had no parts
+	User          string                 `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`      // who has appended, as in Removal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18654,6 +18656,13 @@ func (x *BeforeAppend) GetSingle() bool {
 		return x.Single
 	}
 	return false
+}
+
+func (x *BeforeAppend) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 type ChangeTargets_Rules struct {
@@ -20489,7 +20498,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bretagged\x18\xa4\x03 \x01(\bR\bretagged\x12\x13\n" +
 	"\x04size\x18\xd6\x03 \x01(\x04R\x04size\x12!\n" +
 	"\voverwritten\x18\xd7\x03 \x01(\bR\voverwritten\x12\x1b\n" +
-	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\"\xab\x01\n" +
+	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\"\xc5\x01\n" +
 	"\fBeforeAppend\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
@@ -20499,7 +20508,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vmodified_ns\x18\x04 \x01(\x03R\n" +
 	"modifiedNs\x12\x12\n" +
 	"\x04etag\x18\x05 \x01(\tR\x04etag\x12\x16\n" +
-	"\x06single\x18\x06 \x01(\bR\x06single:R\n" +
+	"\x06single\x18\x06 \x01(\bR\x06single\x12\x18\n" +
+	"\x04user\x18\a \x01(\tB\x04\x88\xb5\x18\x06R\x04user:R\n" +
 	"\toperation\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\v2\x13.ozone.om.OperationR\toperation:5\n" +
 	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\rR\x05levelB-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
 
