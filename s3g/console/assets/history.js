@@ -115,7 +115,7 @@ function snapshots({ app, bucket, prefix, past }) {
     h('td', { class: 'name' }, icon('clock'), h('a', { href: app.url({ bucket, view: 'history', prefix, at: name }) }, name),
       Date.parse(locked) > Date.parse(past.Now) && badge('locked until ', time(locked)), expires && badge('deleted, kept until ', time(expires)),
       incomplete && badge('incomplete')),
-    h('td', { class: 'size' }, size(bytes)),
+    h('td', { class: 'size' }, h('span', { class: 'narrow' }, 'Deleting frees '), size(bytes)),
     h('td', { class: 'date' }, time(taken)),
     h('td', { class: 'tools' }, iconButton('trash', `Delete ${name}`, () => deleteSnapshot(app, bucket, name))));
   return h('section', { 'aria-label': 'Snapshots' },

@@ -65,7 +65,8 @@ function jobs({ Jobs: all }) {
   return all && h('section', {}, h('h2', {}, 'Copies in other places'), h('div', { class: 'card' }, h('table', { class: 'list flow jobs' },
     h('thead', {}, h('tr', {}, h('th', {}, 'Job'), h('th', {}, 'Complete up to'), h('th', {}, 'Details'))),
     h('tbody', {}, all.map(j => h('tr', {}, h('td', { class: 'name' }, icon('server'), j.Title),
-      h('td', { class: j.Late || j.Failed ? 'warn' : 'good' }, new Date(j.Complete).getFullYear() > 2000 ? time(new Date(j.Complete)) : 'Nothing yet'),
+      h('td', { class: j.Late || j.Failed ? 'warn' : 'good' }, new Date(j.Complete).getFullYear() > 2000
+        ? [h('span', { class: 'narrow' }, 'Complete up to '), time(new Date(j.Complete))] : 'Nothing yet'),
       h('td', {}, h('bdi', {}, [j.Text, j.Waiting && `${j.Waiting} waiting`, j.Failed && `${j.Failed} failed`, j.Error].filter(Boolean).join('; ')))))))));
 }
 

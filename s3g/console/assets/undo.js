@@ -153,7 +153,7 @@ export async function undoDialog(app, bucket, prefix, given) {
     content: [
       h('p', {}, given?.text ? `This undoes: ${given.text}.` : ['Objects in ', h('bdi', {}, `${bucket}/${prefix}`), ' that were deleted or replaced ',
         !given ? '' : isTime(given.at) ? ['since ', time(given.at, 'medium'), ' '] : `since the snapshot ${given.at} `, 'come back.']),
-      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created since'), allChoice, found,
+      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created since, and cut off appends'), allChoice, found,
     ],
     async submit(progress) {
       await undo(app, bucket, { ...options(), selection: shown.selection() }, progress);
@@ -187,7 +187,7 @@ export function earliest({ Oldest, Now, WindowSeconds }) {
 export async function deletedBuckets(app) {
   const all = await app.s3.json({ query: { 'ozone-deleted': '' } }).catch(() => []);
   const row = b => h('tr', { class: 'deleted' }, h('td', { class: 'name' }, icon('bucket'), b.Name),
-    h('td', { class: 'size' }, size(b.Bytes)), h('td', { class: 'date' }, time(b.Deleted)),
+    h('td', { class: 'size' }, size(b.Bytes), h('span', { class: 'narrow' }, ' of history')), h('td', { class: 'date' }, time(b.Deleted)),
     h('td', { class: 'tools' }, h('button', { type: 'button', 'aria-label': `Restore ${b.Name}`, onclick: () => undelete(app, b) }, 'Restore')));
   return all.length > 0 && h('section', { 'aria-label': 'Deleted buckets' }, h('div', { class: 'title' }, h('h2', {}, 'Deleted buckets')),
     h('div', { class: 'card' }, h('table', { class: 'list flow' },
