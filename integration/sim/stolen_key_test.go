@@ -241,6 +241,41 @@ func (s *smallStore) surviveAttack(action string, objects int) {
 	}
 }
 
+// A third of a bucket is deleted in small series. That is an attack if the objects are old, and may be a cache otherwise.
+func TestSlowAttackIsReported(t *testing.T) {
+	withSmallStore(t, func(s *smallStore) {
+		const objects = 120
+		write := func(bucket string) {
+			s.ok(s.root, "PUT /"+bucket, "")
+			for i := range objects {
+				s.ok(s.root, fmt.Sprint("PUT /", bucket, "/", i), "")
+			}
+		}
+		warnings := func() string {
+			status, err := s.admin.Status(s.ctx())
+			s.must(err)
+			return fmt.Sprint(status.Problems)
+		}
+		write("data")
+		s.pass(6 * 24 * time.Hour)
+		write("cache")
+		s.pass(2 * 24 * time.Hour)
+		for i := range objects {
+			s.ok(s.root, fmt.Sprint("DELETE /data/", i), "")
+			s.ok(s.root, fmt.Sprint("DELETE /cache/", i), "")
+			if i%30 == 29 {
+				s.pass(40 * time.Minute)
+			}
+		}
+		if got := warnings(); !strings.Contains(got, "data: root deleted 120 objects") || strings.Contains(got, "cache:") {
+			s.t.Errorf("after the attack: %s", got)
+		}
+		if s.pass(time.Hour); strings.Contains(warnings(), "root deleted") {
+			s.t.Error("the warning does not end")
+		}
+	})
+}
+
 // On the first day, the originals stay as long as there is room for them.
 func TestFirstImportIsOverwritten(t *testing.T) {
 	withSmallStore(t, func(s *smallStore) {
@@ -353,28 +388,57 @@ func TestPurgeErases(t *testing.T) {
 			s.ok(s.root, "PUT /data/"+key, strings.Replace(key, "record", record, 1))
 		}
 		s.ok(s.root, "DELETE /data/record", "")
-		if !s.onDisk(record) {
+		if !s.onDisk("dn1", record) {
 			s.t.Fatal("the record cannot be found before the purge")
 		}
 		_, err := s.admin.PurgeHistory(s.ctx(), client.S3Bucket("data"), client.PurgeOptions{})
 		s.must(err)
-		if time.Sleep(7 * time.Minute); s.onDisk(record) || s.ok(s.root, "GET /data/z", "") != "z" {
+		if time.Sleep(7 * time.Minute); s.onDisk("dn1", record) || s.ok(s.root, "GET /data/z", "") != "z" {
 			s.t.Error("the record is still there, or its neighbour is not")
 		}
 	})
 }
 
-// onDisk reports whether a file of a container has the text.
-func (s *smallStore) onDisk(text string) bool {
-	files, dir := s.disks["dn1"].files, filepath.Join(s.cluster.root, "dn1", "containers")
+// Only the data shards can be searched for the text. Parity shards are deleted in the same way.
+func TestPurgeErasesShards(t *testing.T) {
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		const text = "Jane Example: confidential"
+		c := newCluster(t, 1)
+		holders := func() []string {
+			return slices.DeleteFunc(slices.Clone(datanodes), func(name string) bool { return !c.onDisk(name, text) })
+		}
+		c.createBucket(bucket.Bucket, "rs-2-2-1024k", time.Hour)
+		c.store("neighbour", 1<<20)
+		record := strings.NewReader(strings.Repeat(text, 100_000))
+		_, err := c.admin.PutObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "record"}, record, client.PutOptions{})
+		c.must(err)
+		time.Sleep(2 * time.Second)
+		if c.remove("record"); len(holders()) < 2 {
+			t.Fatalf("before the purge, only %v have the record", holders())
+		}
+		_, err = c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{})
+		c.must(err)
+		c.await("the shards are erased", 7*time.Minute, func() error {
+			if left := holders(); len(left) > 0 {
+				return fmt.Errorf("%v have the record", left)
+			}
+			return nil
+		})
+	})
+}
+
+// onDisk reports whether a file of a container on a datanode has the text.
+func (c *cluster) onDisk(datanode, text string) bool {
+	files, dir := c.disks[datanode].files, filepath.Join(c.root, datanode, "containers")
 	names, err := files.List(dir)
-	s.must(err)
+	c.must(err)
 	return slices.ContainsFunc(names, func(name string) bool {
 		f, err := files.OpenWrite(filepath.Join(dir, name))
-		s.must(err)
+		c.must(err)
 		defer f.Close()
 		all, err := io.ReadAll(io.NewSectionReader(f, 0, smallDisk))
-		s.must(err)
+		c.must(err)
 		return bytes.Contains(all, []byte(text))
 	})
 }

@@ -167,7 +167,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		more, errs = more || (again && err == nil), append(errs, err)
 	}
 	note(s.shrink(ctx, a))
-	note(s.watch(a.buckets))
+	note(s.watch(a))
 	for _, b := range a.buckets {
 		if b.next != 0 && b.next <= b.due && !a.restored {
 			note(s.pages(ctx, b, s.expireDue))

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -20,6 +19,7 @@ type watched struct {
 	ompb.AccidentList
 	objects, bytes uint64 // of the history when the list was last complete
 	verdicts       map[accidentID]*verdict
+	slow           slowChanges
 }
 
 type accidentID struct {
@@ -42,11 +42,11 @@ func (s *Service) MassChanges() []string {
 }
 
 // watch reads a page of the new removals of each bucket, and reports whether there are more.
-func (s *Service) watch(buckets []bucket) (more bool, err error) {
+func (s *Service) watch(a agenda) (more bool, err error) {
 	all, found := map[uint64]*watched{}, []string{}
 	since := s.clock.Now().Date.Add(-massChangeShown).UnixNano()
 	err = s.node.View(func(tx *table.Txn) error {
-		for _, b := range buckets {
+		for _, b := range a.buckets {
 			// Tests create, empty and delete buckets all the time.
 			young := b.Deleted != nil && b.DeletedNs-b.Deleted.CreatedNs < int64(state.Guarded)
 			if b.Objects < leastMassChange || b.ExpiresNs != 0 || young {
@@ -54,10 +54,14 @@ func (s *Service) watch(buckets []bucket) (more bool, err error) {
 			}
 			w := s.watched[b.id]
 			if w == nil {
-				w = &watched{}
+				w = &watched{slow: slowChanges{}}
 			}
 			if all[b.id] = w; w.More || w.objects != b.Objects || w.bytes != b.Bytes {
-				state.FindAccidents(tx, b.id, "", &w.AccidentList)
+				state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, past []byte) {
+					if r.CurrentSince <= a.old { // so the removal of a young object costs no read
+						w.slow.add(r, table.Past.Head(tx, past))
+					}
+				})
 				more, w.objects, w.bytes = more || w.More, b.Objects, b.Bytes
 			}
 			found = append(found, w.massChanges(tx, b, since)...)
@@ -74,22 +78,34 @@ func (s *Service) watch(buckets []bucket) (more bool, err error) {
 // in a cache: their user has made one of about that size before.
 func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string) {
 	verdicts, largest := map[accidentID]*verdict{}, map[string]uint64{}
-	for _, a := range w.Accidents {
+	isMass := func(a *ompb.Accident) bool {
 		if a.Objects() < leastMassChange {
-			continue
+			return false
 		}
 		id := accidentID{a.User, a.FirstIndex}
-		v := cmp.Or(w.verdicts[id], &verdict{})
+		v := w.verdicts[id]
+		if v == nil || a.Objects() < v.objects { // the sum of a day falls again
+			v = &verdict{}
+		}
 		if verdicts[id] = v; !v.mass && a.Objects() > v.objects+v.objects/10 {
 			v.mass, v.objects = isMassChange(tx, b, a), a.Objects()
 		}
-		if !v.mass {
+		return v.mass
+	}
+	shown := map[string]bool{} // by user
+	for _, a := range w.Accidents {
+		if !isMass(a) {
 			continue
 		}
 		if a.LastNs >= since && largest[a.User] <= a.Objects()/2 {
-			found = append(found, b.path+": "+a.Describe())
+			found, shown[a.User] = append(found, b.path+": "+a.Describe()), true
 		}
 		largest[a.User] = max(largest[a.User], a.Objects())
+	}
+	for _, a := range w.slow.sums(since + int64(massChangeShown-state.Guarded)) {
+		if isMass(a) && a.LastNs >= since && !shown[a.User] {
+			found = append(found, b.path+": "+a.Describe()+" within a day (undo that with --at and --by)")
+		}
 	}
 	w.verdicts = verdicts
 	return found

@@ -25,12 +25,14 @@ func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 		return nil, err
 	}
 	list := cmp.Or(r.SoFar, &ompb.AccidentList{})
-	FindAccidents(c.tx, b.Id, r.Prefix, list)
+	FindAccidents(c.tx, b.Id, r.Prefix, list, nil)
 	return &ompb.Response{Result: &ompb.Response_Accidents{Accidents: list}}, nil
 }
 
-// FindAccidents adds the next page of the removals of a bucket to a list. Only keys with the prefix count.
-func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.AccidentList) {
+// FindAccidents adds the next page of the removals of a bucket to a list. Only keys with the prefix count. It
+// calls each, unless that is nil, with these removals and the names of their rows in table.Past.
+func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.AccidentList,
+	each func(r *ompb.Removal, past []byte)) {
 	if len(list.Next) == 0 {
 		list.Next = table.RemovalKey(bucket, table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex(), 0)
 	}
@@ -44,6 +46,9 @@ func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.Accid
 		rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
 		if strings.HasPrefix(r.Key, prefix) && !r.Unlisted && !r.Retagged && !rm.releasesLock(tx) {
 			addToAccident(list, r, rm.removed.generation)
+			if each != nil {
+				each(r, rm.row())
+			}
 		}
 		list.Next = append(append(list.Next[:0], row...), 0)
 	}

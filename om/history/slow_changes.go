@@ -1,0 +1,49 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// settled is the age from which an object counts for a slow mass change. A cache or a rotation of backups that keeps
+// its objects for so long replaces only a seventh of them in a day, and a mass change needs a third.
+const settled = 7 * 24 * time.Hour
+
+// slowChanges counts the settled objects of a bucket that each user has deleted or overwritten in each hour.
+type slowChanges map[userHour]*ompb.Accident
+
+type userHour struct {
+	user string
+	hour int64
+}
+
+// add counts the removal of a version if that was settled.
+func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
+	if version == nil || r.TimeNs-version.ModifiedNs < int64(settled) {
+		return
+	}
+	id := userHour{r.User, r.TimeNs / int64(time.Hour)}
+	a := cmp.Or(s[id], &ompb.Accident{})
+	s[id], a.LastNs, a.Bytes = a, r.TimeNs, a.Bytes+r.Size
+	if r.Overwritten {
+		a.Overwritten++
+	} else {
+		a.Deleted++
+	}
+}
+
+// sums forgets the hours that ended before a time, and adds up the others for each user.
+func (s slowChanges) sums(since int64) []*ompb.Accident {
+	maps.DeleteFunc(s, func(_ userHour, a *ompb.Accident) bool { return a.LastNs < since })
+	users := map[string]*ompb.Accident{}
+	for id, a := range s {
+		sum := cmp.Or(users[id.user], &ompb.Accident{User: id.user})
+		sum.Deleted, sum.Overwritten = sum.Deleted+a.Deleted, sum.Overwritten+a.Overwritten
+		users[id.user], sum.LastNs, sum.Bytes = sum, max(sum.LastNs, a.LastNs), sum.Bytes+a.Bytes
+	}
+	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.Accident) int { return cmp.Compare(a.User, b.User) })
+}
