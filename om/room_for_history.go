@@ -23,7 +23,7 @@ func (s *Server) freeSpace() (r history.Room) {
 	if t == nil {
 		return r
 	}
-	var capacity, free []uint64
+	var capacity, free, least []uint64
 	for _, info := range t.nodes.All() {
 		n := s.view.Status(info.Node.Id)
 		switch {
@@ -33,12 +33,13 @@ func (s *Server) freeSpace() (r history.Room) {
 		case n.Capacity > 0: // else all its disks have failed
 			capacity = append(capacity, n.Capacity)
 			free = append(free, n.Remaining-min(n.Remaining, s.cfg.Blocks.MinFree))
+			least = append(least, fleet.LeastRoom(n.Capacity, s.cfg.Blocks.MinFree))
 		}
 	}
 	scheme := t.blocks.DefaultScheme()
 	if scheme.Data == 0 || len(capacity) <= scheme.Parity { // replicas take as much room as one data shard with parity
 		scheme = ompb.Scheme{Data: 1, Parity: max(1, min(s.cfg.Blocks.Replication, len(capacity))) - 1}
 	}
-	r.Capacity, r.Free = scheme.Room(capacity), scheme.Room(free)
+	r.Capacity, r.Free, r.Least = scheme.Room(capacity), scheme.Room(free), scheme.Room(least)
 	return r
 }

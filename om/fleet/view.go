@@ -391,10 +391,11 @@ func AllFailed(disks []*dnpb.Disk) bool {
 	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *dnpb.Disk) bool { return !d.Failed })
 }
 
-// hasRoom reports whether the node has room bytes left. On small disks, a hundredth of them is enough, or 8 MiB.
-func (n *node) hasRoom(room uint64) bool {
-	return n.last.Remaining >= min(room, max(n.last.Capacity/100, 8<<20))
-}
+// hasRoom reports whether the node has room bytes left, or on small disks LeastRoom.
+func (n *node) hasRoom(room uint64) bool { return n.last.Remaining >= LeastRoom(n.last.Capacity, room) }
+
+// LeastRoom returns the free bytes that a node needs for new blocks: room, or a hundredth of small disks, or 8 MiB.
+func LeastRoom(capacity, room uint64) uint64 { return min(room, max(capacity/100, 8<<20)) }
 
 // UsableDisks returns how many disks with room bytes left the usable nodes have. Each node has at least one.
 func (v *View) UsableDisks(room uint64) (disks int) {

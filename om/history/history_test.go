@@ -324,6 +324,8 @@ func TestYoungOriginalsGoLast(t *testing.T) {
 	r.space.Free = 0
 	r.wantPast("on full disks", 8, 1)
 	r.wantPast("before the datanodes have deleted the blocks", 8, 1)
+	r.space.Least = 400
+	r.wantPast("if the datanodes need more before they take blocks", 4, 1)
 }
 
 // Forks for test runs have all keys of their source. They must not fill om's disk for a day after their end.

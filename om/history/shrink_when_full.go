@@ -20,6 +20,7 @@ const (
 type Room struct {
 	// For objects on the datanodes, without replicas and parity. Capacity 0: unknown.
 	Capacity, Free uint64
+	Least          uint64 // what full datanodes must get back before they take blocks again
 	Metadata       uint64 // on om's disk, beyond its reserve
 	MetadataFull   bool   // om refuses requests that make its state grow
 }
@@ -99,6 +100,9 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible 
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
 	if room := s.roomSoon(); !d.rows {
 		wanted := room.Capacity / 20
+		if wanted < room.Least { // the disks are so small that a twentieth alone lets no write through
+			wanted += room.Least
+		}
 		d.left = min(d.left, wanted-min(wanted, room.Free+s.coming(time.Now())))
 	}
 	if d.left == 0 || a.old == 0 || !s.clock.Good() {
