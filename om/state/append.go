@@ -47,7 +47,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 		}
 	}
 	if proto.Size(p) > maxPart {
-		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums of the append and the name of its user are too long")
+		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums and the user name of an append are too long")
 	}
 	parts, err := addPart(k, p)
 	if err != nil {
