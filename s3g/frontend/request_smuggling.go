@@ -61,11 +61,13 @@ func (f *framing) endLine(line []byte) {
 
 // ambiguous reports whether another server could see a body of another length in r:
 // Transfer-Encoding beside Content-Length, or in HTTP/1.0. A pipelined request may have been
-// read together with the one before, so its head is unknown: if it is chunked, it counts as
-// ambiguous.
+// read together with the one before, so its head is unknown: if it is chunked or of HTTP/1.0,
+// where net/http drops Transfer-Encoding, it counts as ambiguous.
 func (f *framing) ambiguous(r *http.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	chunked := len(r.TransferEncoding) > 0
-	return (chunked && (f.length || !f.encoding || !f.complete)) || (f.encoding && !chunked)
+	if len(r.TransferEncoding) > 0 {
+		return f.length || !f.encoding || !f.complete
+	}
+	return f.encoding || !r.ProtoAtLeast(1, 1)
 }

@@ -50,7 +50,9 @@ func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	d := b.difference(Kept)
-	d.Reason = "it is a fork"
+	if d.Reason = "it is a fork"; !b.gone {
+		d.Kind, d.Reason = Missing, "a fork has its name here; delete the fork"
+	}
 	return true, b.found(ctx, d, nil)
 }
 

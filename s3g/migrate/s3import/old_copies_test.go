@@ -125,10 +125,10 @@ func TestForkIsKept(t *testing.T) {
 	}
 	s.options.Delete, s.options.Overwrite = true, true
 	s.differs("kept bucket fork: it is a fork")
-	s.makeBucket("fork", false)
-	s.differs("kept bucket fork: it is a fork")
-	s.options.Accept = []string{"kept bucket fork"}
+	s.options.Accept = []string{"kept *"}
 	s.must()
+	s.makeBucket("fork", false)
+	s.differs("missing bucket fork: a fork has its name here")
 	if left := listing(t, s.to, "fork"); len(left) != 1 {
 		t.Errorf("left: %q", left)
 	}
@@ -187,5 +187,29 @@ func TestNullVersionIsNamed(t *testing.T) {
 		if !slices.Contains(s.problems, want) {
 			t.Errorf("no %q in %q", want, s.problems)
 		}
+	}
+}
+
+// The source closes a public bucket with a policy that the destination refuses. The bucket must not stay public.
+func TestRefusedPolicyEndsTheOldOne(t *testing.T) {
+	s, ctx := newStores(t), t.Context()
+	s.makeBucket("bkt", false)
+	public := `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bkt/*"}]}`
+	if err := s.from.SetBucketPolicy(ctx, "bkt", public); err != nil {
+		t.Fatal(err)
+	}
+	s.must()
+	closed := strings.Replace(public, `"Effect"`, `"Condition":{"OnlyAtTheSource":{"aws:username":"x"}},"Effect"`, 1)
+	s.options.From.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Query().Has("policy") {
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(closed))}, nil
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	s.options.Overwrite = true
+	s.differs("missing setting policy of bkt: MalformedPolicy")
+	if left, err := s.to.GetBucketPolicy(ctx, "bkt"); left != "" || err != nil ||
+		!strings.HasSuffix(s.problems[0], "the earlier one was removed") {
+		t.Errorf("%s: the policy is %q, %v", s.problems, left, err)
 	}
 }

@@ -79,9 +79,31 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	default:
 		d.Kind = Different
 	}
-	return b.found(ctx, d, func() error {
-		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, d.Setting, want) })
-	})
+	return b.found(ctx, d, func() error { return b.replaceSetting(ctx, d, have, want) })
+}
+
+// replaceSetting sets the setting that d names. If the destination refuses it, an earlier one that grants access or
+// deletes objects is removed, because the source may have stopped doing so. A policy stays if it may deny users
+// something, and so does any setting whose difference was accepted.
+func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, want []byte) error {
+	set := func(doc []byte) error {
+		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, d.Setting, doc) })
+	}
+	err := set(want)
+	status := s3client.Status(err)
+	if refused := status == http.StatusBadRequest || status == http.StatusNotImplemented; !refused ||
+		d.Kind != Different || accepted(b.Accept, d) {
+		return err
+	}
+	onlyGrants := d.Setting == "policy" && (b.minioRules || !bytes.Contains(have, []byte(`"Deny"`)))
+	if onlyGrants || d.Setting == "cors" || d.Setting == "lifecycle" {
+		if err := set(nil); err != nil {
+			return err
+		}
+		d.Kind = Missing // as the check will find it
+		b.remember(d, s3client.Describe(err)+"; the earlier one was removed")
+	}
+	return err
 }
 
 // usableSetting returns as much of a setting of the source as the destination can have, and describes the rest.
