@@ -169,7 +169,9 @@ func (s *Service) report() client.JobReport {
 	var text []string
 	if w := s.writer.Load(); w != nil {
 		if text = append(text, "in "+w.at.String()); w.locks {
-			text[0] += ", locked"
+			if text[0] += ", locked"; w.at.AtMinIO() {
+				text[0] += " (but MinIO's locks do not hold against a stolen key)"
+			}
 		}
 		if sent, needed := w.Progress(); sent < needed {
 			text = append(text, fmt.Sprintf("%s of %s sent", humanize.IBytes(sent), humanize.IBytes(needed)))

@@ -2,12 +2,13 @@ package integration
 
 import (
 	"bytes"
-	"crypto/md5"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path"
@@ -19,7 +20,6 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
-	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -326,23 +326,6 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	}
 	admin.run("backup verify "+place, "2 points can be restored")
 
-	if _, err := exec.LookPath("minio"); err == nil {
-		hide := func(key string) (undo func()) {
-			info, err := thief.PutObject(ctx, "vault", key, nil, 0, minio.PutObjectOptions{DisableContentSha256: true})
-			check(t, err)
-			deleteAsPending(t, address, key, info.VersionID)
-			return func() {
-				check(t, thief.RemoveObject(ctx, "vault", key, minio.RemoveObjectOptions{VersionID: info.VersionID}))
-			}
-		}
-		undo := hide(path.Dir(point))
-		admin.refuses("backup restore "+place+" "+dir+"/new", "MinIO does not list the object")
-		put("all/store/points/later/junk")
-		admin.refuses("backup verify "+place, "MinIO does not list the object")
-		removeVersions("all/store/points/later/junk", true)
-		undo()
-	}
-
 	const future = "-20991231T000000.000000Z"
 	for _, number := range []string{"/000000", "/000001", "/000002"} {
 		put(path.Dir(point) + number + future)
@@ -360,26 +343,43 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	admin.run("backup restore --incomplete "+place+" "+dir+"/new", "2 versions")
 }
 
-// deleteAsPending makes MinIO keep a version, but not list it.
-func deleteAsPending(t *testing.T, address, key, id string) {
-	doc := fmt.Sprintf("<Delete><Object><Key>%s</Key><VersionId>%s</VersionId>"+
-		"<VersionPurgeStatuses>arn=PENDING;</VersionPurgeStatuses></Object></Delete>", key, id)
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/vault?delete=", strings.NewReader(doc))
+// A store that lists all it has must not be mistrusted, or one locked object would spoil a backup for years.
+func TestNamesOfFoldersAreHarmlessElsewhere(t *testing.T) {
+	t.Parallel()
+	dir, address := t.TempDir(), strings.TrimPrefix(startLocal(t, t.TempDir()).endpoint, "http://")
+	place := "http://vault:vault-secret@" + address + "/vault/all/store"
+	thief, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("vault", "vault-secret", "")})
 	check(t, err)
-	sum := md5.Sum([]byte(doc))
-	req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	resp, err := http.DefaultClient.Do(signer.SignV4(*req, "vault", "vault-secret", "", "us-east-1"))
-	check(t, err)
-	if check(t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
-		t.Fatal(resp.Status)
+	check(t, thief.MakeBucket(t.Context(), "vault", minio.MakeBucketOptions{ObjectLocking: true}))
+	put := func(key string) {
+		_, err := thief.PutObject(t.Context(), "vault", key, strings.NewReader("junk"), 4, minio.PutObjectOptions{DisableContentSha256: true})
+		check(t, err)
 	}
+	put("all")
+	admin := newOperator(t, "--om", startLocal(t, dir+"/old").om, "-D", backupPassword)
+	admin.run("backup run --new "+place, "Backed up")
+	for _, name := range []string{"", "/points", "/points/1", "/packs/1"} {
+		put("all/store" + name)
+	}
+	for range 50 { // the true key file is the oldest
+		put("all/store/key")
+		put("all/store/key.copy")
+	}
+	admin.run("backup verify "+place, "1 point can be restored")
+	admin.run("backup restore " + place + " " + dir + "/new")
 }
 
-// startVault starts a store with the bucket "vault", which has object lock, and returns its address.
+// startVault starts a store with the bucket "vault", which has object lock, and returns its address. It is the real
+// MinIO if that is installed, and otherwise says that it is.
 func startVault(t *testing.T) (address string) {
 	if program, err := exec.LookPath("minio"); err != nil {
-		address = strings.TrimPrefix(startLocal(t, t.TempDir()).endpoint, "http://")
+		store, err := url.Parse(startLocal(t, t.TempDir()).endpoint)
+		check(t, err)
+		proxy := httputil.NewSingleHostReverseProxy(store)
+		proxy.ModifyResponse = func(r *http.Response) error { r.Header.Set("Server", "MinIO"); return nil }
+		disguised := httptest.NewServer(proxy)
+		t.Cleanup(disguised.Close)
+		address = disguised.Listener.Addr().String()
 	} else {
 		ports, release, err := takePorts(1)
 		check(t, err)

@@ -3,12 +3,15 @@ package place
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -24,7 +27,20 @@ type s3Bucket struct {
 	bucket, prefix string // the prefix is "" or ends with a slash
 	attacked       time.Time
 	transport      http.RoundTripper
-	wary           bool
+	isMinIO        atomic.Bool // known after the first response
+}
+
+// RoundTrip sends a request, and recognizes MinIO. Proxies often replace the name of the server, but not its id of the
+// host, which has the length of a SHA-256 in hex.
+func (b *s3Bucket) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := b.transport.RoundTrip(r)
+	if err == nil {
+		id, notHex := hex.DecodeString(resp.Header.Get("X-Amz-Id-2"))
+		if strings.HasPrefix(resp.Header.Get("Server"), "MinIO") || (notHex == nil && len(id) == sha256.Size) {
+			b.isMinIO.Store(true)
+		}
+	}
+	return resp, err
 }
 
 func openBucket(o Options) (*s3Bucket, error) {
@@ -39,12 +55,17 @@ func openBucket(o Options) (*s3Bucket, error) {
 	}
 	host, path, _ := strings.Cut(rest, "/")
 	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
-	s3, err := minio.New(host, &minio.Options{Creds: keys, Secure: scheme == "https", Transport: o.Transport,
-		MaxRetries: 4})
+	b, err := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}, error(nil)
+	if b.transport == nil {
+		if b.transport, err = minio.DefaultTransport(scheme == "https"); err != nil {
+			return nil, err
+		}
+	}
+	b.s3, err = minio.New(host, &minio.Options{Creds: keys, Secure: scheme == "https", Transport: b, MaxRetries: 4})
 	if err != nil || bucket == "" || (scheme != "http" && scheme != "https") { // err may quote a part of the secret
 		return nil, errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
 	}
-	return &s3Bucket{s3, bucket, prefix, o.Attacked, o.Transport, o.Wary}, nil
+	return b, nil
 }
 
 func (b *s3Bucket) String() string { return strings.TrimSuffix(b.address(b.prefix), "/") }

@@ -25,6 +25,10 @@ const (
 	keyFormat   = 1
 	maxKeyFile  = 4 << 10
 	minPassword = 8
+
+	// likelyKeys is how many versions of a key file are tried before all others. Anyone with the key of the bucket can
+	// add versions, and each costs a request and a tenth of a second to try.
+	likelyKeys = 8
 )
 
 // ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or the file that
@@ -35,12 +39,13 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
 }
 
-// keyFiles returns the contents of the versions of both key files, and an error if any could not be read.
-func (p *Place) keyFiles(ctx context.Context) (contents map[version][]byte, failure error) {
+// keyFiles returns the contents of the oldest versions of both key files, at most this many of each, and an error if
+// any could not be read.
+func (p *Place) keyFiles(ctx context.Context, most int) (contents map[version][]byte, failure error) {
 	versions, failure := p.stored(ctx, keyFile)
-	contents = map[version][]byte{}
-	for _, v := range versions {
-		if v.name == keyFile || v.name == keyCopy {
+	contents, seen := map[version][]byte{}, map[string]int{}
+	for _, v := range slices.Backward(versions) {
+		if seen[v.name]++; (v.name == keyFile || v.name == keyCopy) && seen[v.name] <= most {
 			content, err := p.files.get(ctx, v.name, v.id, 0, maxKeyFile)
 			if contents[v] = content; err != nil && !errors.Is(err, fs.ErrNotExist) { // which an empty one is
 				failure = err
@@ -52,8 +57,8 @@ func (p *Place) keyFiles(ctx context.Context) (contents map[version][]byte, fail
 
 // readKeys finds the keys that the password opens. There are several if somebody has added the key file of another
 // backup with the same password, or if two writers have begun the backup at the same time.
-func (p *Place) readKeys(ctx context.Context, password string) error {
-	contents, err := p.keyFiles(ctx)
+func (p *Place) readKeys(ctx context.Context, password string, most int) error {
+	contents, err := p.keyFiles(ctx, most)
 	if len(contents) == 0 {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
@@ -71,7 +76,9 @@ func (p *Place) readKeys(ctx context.Context, password string) error {
 			p.keys, p.keyFile = append([][]byte{key}, p.keys...), content
 		}
 	}
-	if p.keys == nil {
+	if p.keys == nil && len(contents) >= most {
+		return p.readKeys(ctx, password, 8*most)
+	} else if p.keys == nil {
 		return cmp.Or(err, fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy))
 	}
 	return nil
@@ -115,17 +122,20 @@ func (p *Place) writeKey(ctx context.Context, names ...string) error {
 
 // badKeys returns the names of the key files that do not have the key in use, and whether both are missing.
 func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err error) {
-	contents, err := p.keyFiles(ctx)
 	bad = []string{keyFile, keyCopy}
-	for v, content := range contents {
-		if bytes.Equal(content, p.keyFile) {
-			bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
+	for most := likelyKeys; ; most *= 8 {
+		contents, err := p.keyFiles(ctx, most)
+		for v, content := range contents {
+			if bytes.Equal(content, p.keyFile) {
+				bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
+			}
+		}
+		if len(bad) == 0 {
+			return nil, false, nil
+		} else if len(contents) < most {
+			return bad, len(contents) == 0, p.explain("read", keyFile, err)
 		}
 	}
-	if len(bad) == 0 {
-		err = nil
-	}
-	return bad, len(contents) == 0, p.explain("read", keyFile, err)
 }
 
 // checkThere tells a backup that lacks files from one whose disk is not mounted, or has been swapped.

@@ -12,11 +12,9 @@ import (
 // object or a delete marker has its name, so whoever can write to the bucket can hide files, even locked ones.
 var ErrHidden = errors.New("it may hide files of the backup")
 
-const seeDocs = `see "Against ransomware" in docs/backup.md`
-
 func hiddenBy(address string) error {
 	return fmt.Errorf("the object or delete marker %s has the name of a folder, so %w: remove all versions of that "+
-		"one name (%s)", address, ErrHidden, seeDocs)
+		`one name (see "Against ransomware" in docs/backup.md)`, address, ErrHidden)
 }
 
 // UnlessHidden returns err, unless that is ErrHidden. It is for callers that can do with the files that are listed.
@@ -56,22 +54,24 @@ func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 			return nil, err
 		}
 	}
-	if hidden == nil {
-		hidden = p.checkPrefix(ctx)
+	if hidden != nil && (p.AtMinIO() || p.OnDisk()) { // a folder may be a copy of a bucket at MinIO
+		return files, hidden
 	}
-	if b, ok := p.files.(*s3Bucket); ok && b.wary && hidden == nil {
-		if hidden = b.findUnlisted(ctx, name, versions); UnlessHidden(hidden) != nil {
-			return nil, p.explain("list", folder, hidden)
-		}
-	}
-	return files, hidden
+	return files, p.checkPrefix(ctx)
+}
+
+// AtMinIO reports whether the backup is in a MinIO, whose object lock does not hold against the key of the bucket. Of
+// the ways in which that key can hide files, List notices only the plainest.
+func (p *Place) AtMinIO() bool {
+	b, ok := p.files.(*s3Bucket)
+	return ok && b.isMinIO.Load()
 }
 
 // checkPrefix returns ErrHidden if something has the name of the backup's own folder, or of one above it. That hides
 // all files, or at a MinIO with several erasure sets only some of them.
 func (p *Place) checkPrefix(ctx context.Context) error {
-	b, ok := p.files.(*s3Bucket)
-	for i := 0; ok && i < len(b.prefix); i++ {
+	b, _ := p.files.(*s3Bucket)
+	for i := 0; p.AtMinIO() && i < len(b.prefix); i++ {
 		if b.prefix[i] != '/' {
 			continue
 		}

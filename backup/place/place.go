@@ -62,8 +62,6 @@ type Options struct {
 	Password string
 	// Attacked hides all that was stored after it, unless it is zero. An attacker may have known the password.
 	Attacked time.Time
-	// Wary makes List look for objects that MinIO keeps but does not list. That takes a request for each subfolder.
-	Wary bool
 	// Transport makes the requests to a bucket; nil: the default one.
 	Transport http.RoundTripper
 }
@@ -106,7 +104,7 @@ func Open(ctx context.Context, o Options, create bool) (*Place, error) {
 		return nil, err
 	}
 	p := &Place{files: files}
-	if err = p.readKeys(ctx, o.Password); errors.Is(err, fs.ErrNotExist) {
+	if err = p.readKeys(ctx, o.Password, likelyKeys); errors.Is(err, fs.ErrNotExist) {
 		err = cmp.Or(p.checkPrefix(ctx), err)
 	}
 	if create && errors.Is(err, fs.ErrNotExist) {

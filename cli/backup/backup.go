@@ -53,10 +53,14 @@ func open(ctx context.Context, s *cli.Session, address string,
 		return nil, nil, err
 	}
 	where := backup.FromConf(settings).Place(address)
-	where.Attacked, where.Wary = attacked, true
+	where.Attacked = attacked
 	at, err := place.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
+	}
+	if at.AtMinIO() {
+		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide points. "+
+			"Check that the newest one has the date that you expect.")
 	}
 	points, err := backup.Points(ctx, at)
 	if err == nil && len(points) == 0 {

@@ -49,7 +49,8 @@ func (v *version) sameMetadata(there http.Header) bool {
 		for name := range h {
 			compared := strings.HasPrefix(name, "X-Amz-Meta-") || name == "Cache-Control" || own[name] != nil ||
 				(strings.HasPrefix(name, "Content-") && name != "Content-Length" && name != "Content-Security-Policy")
-			if compared && own.Get(name) != there.Get(name) {
+			dropped := name == "X-Amz-Website-Redirect-Location" && there[name] == nil // MinIO does not keep it
+			if compared && !dropped && own.Get(name) != there.Get(name) {
 				return false
 			}
 		}
