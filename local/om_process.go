@@ -272,7 +272,7 @@ type omOutput struct {
 
 func (o *omOutput) Write(p []byte) (int, error) {
 	for line := range strings.Lines(strings.TrimSpace(string(p))) {
-		if o.last = strings.TrimSpace(line); o.panic != "" {
+		if o.last = strings.TrimSpace(line); o.panic != "" || strings.HasPrefix(line, "SCHED ") { // QUIET_MONITOR
 			o.log.Debug().Msg(o.last)
 			continue
 		}
