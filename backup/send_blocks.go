@@ -20,15 +20,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 const (
-	// packers is how many packs are filled or sent at a time.
+	// packers is how many packs are in memory. One is filled while the others are sent.
 	packers = 3
-	// maxReaders is how many pieces of one pack are read at a time. A pack gets one for each readerPieces pieces.
-	maxReaders, readerPieces = 16, 64
+	// The pieces of a pack are read several at a time, and by one more reader for each readerPieces small ones.
+	fewestReaders, mostReaders, readerPieces = 3, 48, 64
 	// packPieces limits a pack of tiny blocks, so that it is filled in a short time.
 	packPieces = 32 << 10
 	// saveProgress is how much work is repeated at most after a crash, besides the packs that were under way.
@@ -72,6 +73,9 @@ func (c *Catalog) lacking(pages []ombackup.BlockPage, retired map[*backuppb.Pack
 type sending struct {
 	*Writer
 	chain chain
+
+	// Packers take turns to fill. Otherwise they fall into step, and the link is idle while all of them read.
+	filling ticks.Mutex
 
 	mu         sync.Mutex
 	packs      []*backuppb.Pack // that have been stored
@@ -195,12 +199,14 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	for i, rest := 0, data; i < len(plan); i++ {
 		places[i], rest = rest[:plan[i].stored()], rest[plan[i].stored():]
 	}
-	var readers sync.WaitGroup
+	var reading sync.WaitGroup
 	var taken atomic.Int64 // the readers take turns, so the disk sees the pieces almost in order
-	for range min(1+len(plan)/readerPieces, maxReaders) {
-		readers.Go(func() { s.read(ctx, plan, places, &taken) })
+	s.filling.Lock()
+	for range min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan)) {
+		reading.Go(func() { s.read(ctx, plan, places, &taken) })
 	}
-	readers.Wait()
+	reading.Wait()
+	s.filling.Unlock()
 	pack, count := &backuppb.Pack{Name: newName(packsFolder, s.chain)}, 0
 	for i, p := range plan {
 		if places[i] != nil {
