@@ -208,7 +208,7 @@ func TestRefusedPolicyEndsTheOldOne(t *testing.T) {
 	})
 	s.options.Overwrite = true
 	s.differs("missing setting policy of bkt: MalformedPolicy")
-	if left, err := s.to.GetBucketPolicy(ctx, "bkt"); left != "" || err != nil ||
+	if left, err := s.to.Client.GetBucketPolicy(ctx, "bkt"); left != "" || err != nil ||
 		!strings.HasSuffix(s.problems[0], "the earlier one was removed") {
 		t.Errorf("%s: the policy is %q, %v", s.problems, left, err)
 	}
