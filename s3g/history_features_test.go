@@ -1,7 +1,9 @@
 package s3g_test
 
 import (
+	"crypto/md5"
 	"encoding/base64"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -200,5 +202,36 @@ func TestPastOfImports(t *testing.T) {
 	w.undo("root", "s", "replica")
 	if list := w.ok("root", "GET /bucket?prefix=replica", ""); strings.Contains(list, "2020-01-02T03:04:05") {
 		t.Errorf("the restored replica looks older than what it replaces: %s", list)
+	}
+}
+
+// Terraform takes its lock with If-None-Match. A lock that an undo brought back would stop every later run.
+func TestTerraformWorksAfterAnUndo(t *testing.T) {
+	const state, lock = "/bucket/prod.tfstate", "/bucket/prod.tfstate.tflock"
+	for _, versioning := range []string{"Off", "Enabled"} {
+		t.Run(versioning, func(t *testing.T) {
+			w := newTown(t)
+			if w.ok("root", "PUT /bucket", ""); versioning == "Enabled" {
+				w.ok("root", "PUT /bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+			}
+			takeLock := func(id string) { w.ok("root", "PUT "+lock, id, "If-None-Match", "*") }
+			takeLock("first")
+			w.ok("root", "PUT "+state, "good")
+			w.snapshot("s") // while the lock is held
+			w.ok("root", "DELETE "+lock, "")
+			takeLock("second")
+			w.ok("root", "PUT "+state, "bad")
+			w.ok("root", "DELETE "+lock, "")
+
+			w.undo("root", "s", "prod.tfstate")
+			takeLock("third")
+			w.reads("root", state, "good")
+			w.undo("root", "s", "") // nor does it replace or remove a lock that is held now
+			w.reads("root", lock, "third")
+			w.fails("root", "PUT "+lock, "fourth", 412, "PreconditionFailed", "If-None-Match", "*")
+			etag := func(content string) string { return fmt.Sprintf(`"%x"`, md5.Sum([]byte(content))) }
+			w.fails("root", "PUT "+state, "stale", 412, "PreconditionFailed", "If-Match", etag("bad"))
+			w.ok("root", "PUT "+state, "next", "If-Match", etag("good"))
+		})
 	}
 }

@@ -59,6 +59,56 @@ func TestImport(t *testing.T) {
 	}
 }
 
+// An import that has copied an accident also copies its undo, although the objects that come back are older.
+func TestImportNoticesAnUndo(t *testing.T) {
+	from, to, ctx := ozonetest.Start(t), ozonetest.Start(t), t.Context()
+	source, copied := s3Client(t, from.Endpoint(), "theirs", "any"), s3Client(t, to.Endpoint(), "theirs", "any")
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ozone := func(store *ozonetest.Cluster, line string) {
+		t.Helper()
+		if r := runNetwork(t, store.OMAddress(), strings.Fields(line)...); r.code != 0 {
+			t.Fatalf("%s: %s", line, r)
+		}
+	}
+	put := func(bucket, key, content string) {
+		must(source.PutObject(ctx, bucket, key, strings.NewReader(content), int64(len(content)), minio.PutObjectOptions{}))
+	}
+	for _, bucket := range []string{"plain", "versions"} {
+		imports := func(want string) {
+			t.Helper()
+			ozone(to, "s3 import --delete --access-key theirs --secret-key any --from "+from.Endpoint()+" -e "+to.Endpoint()+" "+bucket)
+			var got []string
+			for o := range copied.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{}) {
+				r, err := copied.GetObject(ctx, bucket, o.Key, minio.GetObjectOptions{})
+				must(r, err)
+				content, err := io.ReadAll(r)
+				must(content, err)
+				got = append(got, o.Key+"="+string(content))
+			}
+			if strings.Join(got, " ") != want {
+				t.Fatalf("the copy of %s has %v, want %s", bucket, got, want)
+			}
+		}
+		if must(nil, source.MakeBucket(ctx, bucket, minio.MakeBucketOptions{})); bucket == "versions" {
+			must(nil, source.EnableVersioning(ctx, bucket))
+		}
+		put(bucket, "deleted", "good")
+		put(bucket, "overwritten", "good")
+		ozone(from, "sh snapshot create /s3v/"+bucket+" before")
+		must(nil, source.RemoveObject(ctx, bucket, "deleted", minio.RemoveObjectOptions{}))
+		put(bucket, "overwritten", "evil")
+		put(bucket, "ransom", "note")
+		imports("overwritten=evil ransom=note")
+		ozone(from, "undo "+bucket+" --at before --exact -y")
+		imports("deleted=good overwritten=good")
+	}
+}
+
 // The mistakes of a first attempt have errors that say what to do.
 func TestImportMistakes(t *testing.T) {
 	address, _ := hook(t)

@@ -6,6 +6,7 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -399,7 +400,7 @@ func TestPurgeErases(t *testing.T) {
 	})
 }
 
-// Only the data shards can be searched for the text. Parity shards are deleted in the same way.
+// Parity shards cannot be searched for the text, so the test also counts the bytes that are not zero.
 func TestPurgeErasesShards(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
@@ -410,17 +411,24 @@ func TestPurgeErasesShards(t *testing.T) {
 		}
 		c.createBucket(bucket.Bucket, "rs-2-2-1024k", time.Hour)
 		c.store("neighbour", 1<<20)
+		time.Sleep(2 * time.Second)
+		const checksums, shard = 1000, 1 << 20 // what may remain of the record, and the least that a shard has of it
+		before := c.nonzeroBytes()
+		grown := func(by int) []string {
+			now := c.nonzeroBytes()
+			return slices.DeleteFunc(slices.Clone(datanodes), func(name string) bool { return now[name] <= before[name]+by })
+		}
 		record := strings.NewReader(strings.Repeat(text, 100_000))
 		_, err := c.admin.PutObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "record"}, record, client.PutOptions{})
 		c.must(err)
 		time.Sleep(2 * time.Second)
-		if c.remove("record"); len(holders()) < 2 {
-			t.Fatalf("before the purge, only %v have the record", holders())
+		if c.remove("record"); len(holders()) < 2 || len(grown(shard)) != 4 {
+			t.Fatalf("before the purge, only %v have the record, and %v a shard of it", holders(), grown(shard))
 		}
 		_, err = c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{})
 		c.must(err)
 		c.await("the shards are erased", 7*time.Minute, func() error {
-			if left := holders(); len(left) > 0 {
+			if left := append(holders(), grown(checksums)...); len(left) > 0 {
 				return fmt.Errorf("%v have the record", left)
 			}
 			return nil
@@ -430,15 +438,30 @@ func TestPurgeErasesShards(t *testing.T) {
 
 // onDisk reports whether a file of a container on a datanode has the text.
 func (c *cluster) onDisk(datanode, text string) bool {
+	return bytes.Contains(c.containerBytes(datanode), []byte(text))
+}
+
+// nonzeroBytes counts the bytes that are not zero in the containers of each datanode.
+func (c *cluster) nonzeroBytes() map[string]int {
+	counts := map[string]int{}
+	for _, name := range datanodes {
+		all := c.containerBytes(name)
+		counts[name] = len(all) - bytes.Count(all, []byte{0})
+	}
+	return counts
+}
+
+// containerBytes returns the content of all files of the containers on a datanode.
+func (c *cluster) containerBytes(datanode string) []byte {
 	files, dir := c.disks[datanode].files, filepath.Join(c.root, datanode, "containers")
 	names, err := files.List(dir)
 	c.must(err)
-	return slices.ContainsFunc(names, func(name string) bool {
+	var all bytes.Buffer
+	for _, name := range names {
 		f, err := files.OpenWrite(filepath.Join(dir, name))
 		c.must(err)
-		defer f.Close()
-		all, err := io.ReadAll(io.NewSectionReader(f, 0, smallDisk))
-		c.must(err)
-		return bytes.Contains(all, []byte(text))
-	})
+		_, err = all.ReadFrom(io.NewSectionReader(f, 0, smallDisk))
+		c.must(errors.Join(err, f.Close()))
+	}
+	return all.Bytes()
 }
