@@ -32,15 +32,16 @@ func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	all, ref := startNodes(t, s, 3), makeBucket(t, s)
+	const size = 20 << 20 // a tenth of each disk, and more than a datanode needs to take blocks again
 	for range 2 {
-		commit(t, s, ref, "k", leases(t, s, 1, "THREE")[0], 10)
+		commit(t, s, ref, "k", leases(t, s, 1, "THREE")[0], size)
 		deleteKey(t, s, ref, "k")
 	}
-	if h := bucketInfo(t, s, ref).History; h.Bytes != 20 || h.WindowNs != int64(24*time.Hour) {
+	if h := bucketInfo(t, s, ref).History; h.Bytes != 2*size || h.WindowNs != int64(24*time.Hour) {
 		t.Fatalf("history %v", h)
 	}
 	for _, n := range all {
-		n.beat.Capacity, n.beat.Remaining = 100, 0
+		n.beat.Capacity, n.beat.Remaining = 10*size, 0
 	}
 	until(t, all, "the block is deleted", func() bool {
 		return slices.ContainsFunc(all[0].taken, func(o *dnpb.Order) bool { return o.GetDeleteBlocks() != nil })

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"mvdan.cc/sh/v3/syntax"
 
@@ -14,7 +16,15 @@ import (
 )
 
 // TestDocumentedCommands checks that every command of ozone in the documents exists, with its flags.
+// It runs just before midnight on a simulated clock, because flags refuse a time of day that has not come yet.
 func TestDocumentedCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2100, 1, 1, 23, 59, 59, 0, time.Local)))
+		checkDocumentedCommands(t)
+	})
+}
+
+func checkDocumentedCommands(t *testing.T) {
 	top := filepath.Join("..", "..")
 	pages, err := filepath.Glob(filepath.Join(top, "docs", "*.md"))
 	if err != nil {
