@@ -104,14 +104,8 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 // a single error must not isolate the disk, but counts as an operation for IsolateHanging.
 func (d *disk) check(size int) error {
 	defer d.startOp()()
-	if d.Mark != "" {
-		f, err := d.raw.Open(path.Join(d.Dir, d.Mark))
-		if err != nil {
-			return fmt.Errorf("a file of the data directory is missing, perhaps its disk is not mounted: %w", err)
-		}
-		if err := f.Close(); err != nil {
-			return err
-		}
+	if err := d.checkMark(); err != nil {
+		return err
 	}
 	name, data := path.Join(d.Dir, checkFile), make([]byte, size)
 	rand.Read(data) // never fails
@@ -123,6 +117,18 @@ func (d *disk) check(size int) error {
 		err = errors.New("read other bytes than were written")
 	}
 	return errors.Join(err, d.raw.Remove(name))
+}
+
+// checkMark returns an error if Disk.Mark cannot be opened.
+func (d *disk) checkMark() error {
+	if d.Mark == "" {
+		return nil
+	}
+	f, err := d.FS.Open(path.Join(d.Dir, d.Mark))
+	if err != nil {
+		return fmt.Errorf("a file of the data directory is missing, perhaps its disk is not mounted: %w", err)
+	}
+	return f.Close()
 }
 
 // noteWriteError isolates the disk if err means that it failed.

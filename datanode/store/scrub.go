@@ -164,6 +164,9 @@ func (x *Scrubber) pass(ctx context.Context) error {
 		if err := x.disk.usable(); err != nil {
 			return err
 		}
+		if err := x.verifyName(ctx, c); err != nil {
+			return err
+		}
 		after := int64(0)
 		if c.id == from.Container && c.name.Shard == from.Shard {
 			after = from.Offset
@@ -171,6 +174,18 @@ func (x *Scrubber) pass(ctx context.Context) error {
 		if err := x.verifyContainer(ctx, c, after); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// verifyName checks that the open log, which the scrubber reads, is still the file on the disk.
+func (x *Scrubber) verifyName(ctx context.Context, c *container) error {
+	if err := c.lockAppend(ctx); err != nil {
+		return err
+	}
+	err := c.checkName()
+	if c.unlockAppend(); err != nil {
+		return x.s.markDeleted(ctx, x.disk)
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -253,4 +255,76 @@ func TestTwoDisks(t *testing.T) {
 	holds(t, s, block(1, 2), old)
 	must(t, s.RemoveSpares(store.LogID{Container: 1}))
 	must(t, s.Close(ctx))
+}
+
+// Somebody deletes or replaces the logs of a running datanode. A write or a scrub shows it for all of them, and a repair
+// saves the blocks from the open files.
+func TestDeletedLogs(t *testing.T) {
+	harms := map[string]func(dir string) error{
+		"folder": os.RemoveAll,
+		"replaced": func(dir string) error {
+			logs, err := filepath.Glob(dir + "/*.log")
+			for _, name := range logs {
+				err = errors.Join(err, vfs.WriteFile(vfs.Disk{}, name, []byte("older")))
+			}
+			return err
+		},
+	}
+	for name, harm := range harms {
+		for _, by := range []string{"write", "scrub"} {
+			t.Run(name+"/"+by, func(t *testing.T) {
+				dir, opt := t.TempDir(), store.DefaultOptions()
+				opt.MinFree = 0
+				disks := []store.Disk{{Dir: dir, FS: vfs.Disk{}}}
+				s, err := store.Open(disks, opt)
+				must(t, err)
+				defer func() { must(t, s.Close(ctx)) }()
+				keep(t, s, block(1, 1), bytesFor(1, 3000))
+				must(t, s.CloseContainer(ctx, 1))
+				must(t, s.Maintain(ctx, time.Now()))
+				keep(t, s, block(2, 2), bytesFor(2, 3000))
+				must(t, harm(dir+"/containers"))
+				if by == "write" {
+					must(t, s.Maintain(ctx, time.Now()))
+				} else {
+					must(t, s.Scrubber(dir, unbounded).Pass(ctx))
+				}
+				reports, _, _ := s.Reports(0)
+				for _, c := range reports {
+					if c.State != dnpb.ContainerState_UNHEALTHY {
+						t.Fatalf("container %d is %v", c.Id, c.State)
+					}
+					r, err := s.Repair(ctx, store.LogID{Container: c.Id}, unbounded)
+					must(t, err)
+					must(t, r.Keep(ctx, c.Id))
+					must(t, r.Finish(ctx))
+				}
+				must(t, s.Close(ctx))
+				s, err = store.Open(disks, opt)
+				must(t, err)
+				for id := uint64(1); id <= 2; id++ {
+					_, got, err := read(ctx, s, &dnpb.ReadRequest{Block: block(id, id), Length: 3000})
+					if err != nil || !bytes.Equal(got, bytesFor(id, 3000)) || isUnhealthy(s) {
+						t.Errorf("block %d after a restart: %v", id, err)
+					}
+				}
+			})
+		}
+	}
+}
+
+// The logs of a disk that was unmounted are missing too, but nothing may be written below its mount point.
+func TestDeletedLogsOfAnUnmountedDisk(t *testing.T) {
+	dir, opt := t.TempDir()+"/disk", store.DefaultOptions()
+	opt.MinFree = 0
+	s, err := store.Open([]store.Disk{{Dir: dir, FS: vfs.Disk{}, Mark: "mark"}}, opt)
+	must(t, err)
+	defer s.Close(ctx) //nolint:errcheck // its disk is gone
+	must(t, os.WriteFile(dir+"/mark", nil, 0o600))
+	keep(t, s, block(1, 1), bytesFor(1, 3000))
+	must(t, os.Rename(dir, dir+".away"))
+	_ = s.Maintain(ctx, time.Now()) // it may say so
+	if _, err := os.Stat(dir); err == nil || len(s.CheckRequests()) == 0 {
+		t.Errorf("the folder: %v; %d checks were requested", err, len(s.CheckRequests()))
+	}
 }

@@ -318,6 +318,7 @@ const (
 func (s *Set) keepCopies(ctx context.Context) {
 	due, pause := time.Now().Add(firstScrub), tendInterval
 	for ticks.Sleep(ctx, pause) {
+		s.findDeleted(ctx)
 		err := s.addCopies(ctx, "")
 		if err == nil && time.Now().After(due) {
 			due, err = time.Now().Add(scrubInterval), s.scrub(ctx)
@@ -332,6 +333,49 @@ func (s *Set) keepCopies(ctx context.Context) {
 			s.writing.Unlock()
 		}
 	}
+}
+
+// findDeleted completes the copies from which another program has deleted files. Append does not notice that, because
+// its file stays open. Without a new entry, findDeleted uses no disk.
+func (s *Set) findDeleted(ctx context.Context) {
+	if s.writing.LockContext(ctx) != nil {
+		return
+	}
+	defer s.writing.Unlock()
+	if s.journal.listed == s.journal.last || !s.durable() {
+		return
+	}
+	s.journal.listed = s.journal.last
+	names := s.journal.names()
+	s.onCopies(ctx, true, func(d *Disk) error {
+		err := d.checkFiles(names)
+		if !errors.Is(err, fs.ErrNotExist) {
+			return d.wrote(err)
+		}
+		s.o.Log.Warn().Err(err).Str("folder", d.Path).Msg("files of the metadata were deleted, and are written again")
+		return err
+	})
+	if !s.durable() {
+		_ = s.settle(ctx, nil) // tend tries again, and keeps the error
+	}
+}
+
+// checkFiles is an operation that returns fs.ErrNotExist if a copy lacks one of the files. It is much cheaper than
+// listJournal.
+func (d *Disk) checkFiles(names []string) error {
+	dir, err := d.root.Open(journalDir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	has, err := dir.Readdirnames(0)
+	slices.Sort(has)
+	for _, name := range names {
+		if _, found := slices.BinarySearch(has, name); !found && err == nil {
+			return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
+		}
+	}
+	return err
 }
 
 // scrub compares all copies of all files, and repairs them from each other.

@@ -23,6 +23,7 @@ type journal struct {
 	tail    string           // name of the newest log file
 	content []byte           // of the tail
 	last    uint64           // index of the last entry
+	listed  uint64           // last, when findDeleted looked at the copies
 	current map[*Disk]bool   // copies that have all of this, synced
 	asked   int64            // size of the log when a new base was last asked for
 	damaged bool             // a file is damaged in all copies

@@ -344,3 +344,28 @@ func TestSchemeIsNoSaferThanTheJournal(t *testing.T) {
 		t.Error("the journal is on", s.copies())
 	}
 }
+
+// Somebody deletes a copy while the server has its last file open.
+func TestDeletedCopyIsNoticedAfterAWrite(t *testing.T) {
+	for name, size := range map[string]int{"in the same file": 10, "with a new file": fileBytes} {
+		t.Run(name, func(t *testing.T) {
+			s := newShelf(t, 3)
+			s.must(os.RemoveAll(s.path(1, journalDir)))
+			s.append(2, size)
+			ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
+			var running sync.WaitGroup
+			running.Go(func() { s.set.Run(ctx) })
+			for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+				if _, err := os.Stat(s.path(1, journalDir, logName(1))); err == nil {
+					s.append(1, 10)
+					stop()
+				}
+			}
+			stop()
+			running.Wait()
+			s.stop()
+			s.must(os.RemoveAll(s.path(2, journalDir)), os.RemoveAll(s.path(3, journalDir)))
+			s.starts()
+		})
+	}
+}

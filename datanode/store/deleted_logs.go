@@ -1,0 +1,58 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// errDeleted means that the open log is not the file that the next start would find.
+var errDeleted = errors.New("its file was deleted or replaced by another program")
+
+// checkName returns errDeleted if the log has lost its name. Other errors say nothing about that, and are left to the
+// checks of the disk. The caller holds appendLock, so this datanode does not extend, replace or remove the log.
+func (c *container) checkName() error {
+	c.mu.RLock()
+	skip := c.stopped || c.state == dnpb.ContainerState_UNHEALTHY
+	c.mu.RUnlock()
+	if skip || c.disk.usable() != nil {
+		return nil
+	}
+	f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".log"))
+	if notExist(err) {
+		return errDeleted
+	} else if err != nil {
+		return nil
+	}
+	defer f.Close()
+	named, errNamed := f.Size()
+	if own, err := c.file.Size(); err == nil && errNamed == nil && named != own {
+		return errDeleted
+	}
+	return nil
+}
+
+// markDeleted makes all containers of a disk unhealthy whose logs have lost their names, because one seldom goes alone.
+// They take no new blocks then, and a repair copies the old ones from the open file to a new log.
+func (s *Set) markDeleted(ctx context.Context, d *disk) error {
+	if err := d.checkMark(); err != nil {
+		d.requestCheck()
+		return err
+	}
+	noFolder := vfs.MkdirSynced(d.FS, d.containersDir())
+	for _, c := range s.containers() {
+		if c.disk != d {
+			continue
+		}
+		if err := c.lockAppend(ctx); err != nil {
+			return err
+		}
+		if err := c.checkName(); err != nil {
+			c.markDamaged(err)
+		}
+		c.unlockAppend()
+	}
+	return noFolder
+}
