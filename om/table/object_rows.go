@@ -59,6 +59,9 @@ func split(v []byte) (head []byte, b body, rest []byte, err error) {
 	return head, b, v[12:], nil
 }
 
+// Has reports whether the row exists.
+func (k KeyTable) Has(t *Txn, row []byte) bool { return k.rows.Has(t, row) }
+
 // Head returns the fields of a listing (without blocks, parts and metadata), or nil.
 func (k KeyTable) Head(t *Txn, row []byte) *ompb.KeyInfo {
 	info := &ompb.KeyInfo{}
@@ -108,8 +111,11 @@ var (
 
 // get reads a row without its body rows.
 func (k KeyTable) get(t *Txn, row []byte) (info *ompb.KeyInfo, b body) {
-	info = &ompb.KeyInfo{}
-	ok := t.get(k.rows.key(row), func(v []byte) (err error) { b, err = decodeRow(v, info); return err })
+	ok := t.get(k.rows.key(row), func(v []byte) (err error) {
+		info = &ompb.KeyInfo{} // it is large, and a new key has no row
+		b, err = decodeRow(v, info)
+		return err
+	})
 	if !ok {
 		return nil, body{}
 	}
@@ -182,7 +188,11 @@ func (k KeyTable) body(t *Txn, row []byte) (b body) {
 
 // put writes a row. b identifies its body rows, if it has any.
 func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
-	h, rest := divide(info)
+	if t.pieces == nil {
+		t.pieces = new([2]ompb.KeyInfo)
+	}
+	h, rest := &t.pieces[0], &t.pieces[1]
+	divide(info, h, rest)
 	if b.chunks > 0 {
 		rest.Blocks, rest.Parts = nil, nil
 	}
@@ -194,11 +204,12 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	t.put(k.rows.key(row), v)
 }
 
-// divide returns the fields that listings decode, and all others that are stored. So a new field is stored by default.
-func divide(info *ompb.KeyInfo) (head, rest *ompb.KeyInfo) {
-	rest = shallowCopy(info)
+// divide sets head to the fields that listings decode, and rest to all others that are stored. So a new field is stored
+// by default.
+func divide(info, head, rest *ompb.KeyInfo) {
+	shallowCopy(rest, info)
 	rest.Key, rest.Latest = "", false // the name of the row contains them
-	head = &ompb.KeyInfo{
+	*head = ompb.KeyInfo{
 		Size:         take(&rest.Size),
 		Etag:         take(&rest.Etag),
 		CreatedNs:    take(&rest.CreatedNs),
@@ -215,10 +226,9 @@ func divide(info *ompb.KeyInfo) (head, rest *ompb.KeyInfo) {
 		WrittenIndex: take(&rest.WrittenIndex),
 	}
 	if info.Meta.GetStorageClass() != "" {
-		rest.Meta = shallowCopy(info.Meta)
+		rest.Meta = shallowCopy(&ompb.KeyMeta{}, info.Meta)
 		head.Meta = &ompb.KeyMeta{StorageClass: take(&rest.Meta.StorageClass)}
 	}
-	return head, rest
 }
 
 // take returns the value of a field, and clears the field.
@@ -227,10 +237,9 @@ func take[T any](field *T) (value T) {
 	return value
 }
 
-// shallowCopy returns a message with the fields of m. It shares lists, maps and inner messages with m. Protobuf's
-// own reflection would take 2 % of the processor time of a small PUT.
-func shallowCopy[M any](m *M) *M {
-	out := new(M)
+// shallowCopy sets all fields of out to those of m, and returns out. It shares lists, maps and inner messages
+// with m. Protobuf's own reflection would take 2 % of the processor time of a small PUT.
+func shallowCopy[M any](out, m *M) *M {
 	from, to := reflect.ValueOf(m).Elem(), reflect.ValueOf(out).Elem()
 	for i := range to.NumField() {
 		if field := to.Field(i); field.CanSet() { // the others belong to protobuf

@@ -23,8 +23,8 @@ func rowsOf[M any, P message[M]](prefix byte) Rows[M, P] { return Rows[M, P]{pre
 
 // Get returns the row, nil if there is none.
 func (r Rows[M, P]) Get(t *Txn, key []byte) P {
-	m := P(new(M))
-	if !t.get(r.key(key), func(v []byte) error { return proto.Unmarshal(v, m) }) {
+	var m P
+	if !t.get(r.key(key), func(v []byte) error { m = new(M); return proto.Unmarshal(v, m) }) {
 		return nil
 	}
 	return m

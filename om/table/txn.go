@@ -34,6 +34,7 @@ type Txn struct {
 	// are large and read only once.
 	versions map[string][]string        // names of buffered version rows, by VersionsKey with the table's byte
 	decoded  map[decodedName]decodedRow // of Update: the rows of Decoded tables that were read or changed
+	pieces   *[2]ompb.KeyInfo           // KeyTable.put uses them for one row after the other
 	size     int
 	err      error
 	done     bool
