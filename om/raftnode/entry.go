@@ -59,43 +59,51 @@ func appendInt(b []byte, field protowire.Number, v int64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), uint64(v))
 }
 
-// decodeEntry returns the requests of an entry, without fields that need a higher feature level:
-// oms of an older release ignore them.
-func decodeEntry(b []byte) ([]*ompb.Request, error) {
+// splitEntry returns the feature level of an entry and its marshalled requests.
+func splitEntry(b []byte) (level uint32, bodies [][]byte, err error) {
 	if len(b) == 0 || b[0] < entryVersion {
-		return nil, fmt.Errorf("%w: unknown version", errEntry)
+		return 0, nil, fmt.Errorf("%w: unknown version", errEntry)
 	}
-	level := uint32(b[0] - entryVersion)
+	level = uint32(b[0] - entryVersion)
 	if err := checkLevel(level); err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	count, b, err := uvarint(b[1:])
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	if count > uint64(len(b)) {
-		return nil, fmt.Errorf("%w: %d requests in %d bytes", errEntry, count, len(b))
+		return 0, nil, fmt.Errorf("%w: %d requests in %d bytes", errEntry, count, len(b))
 	}
-	reqs := make([]*ompb.Request, 0, count)
+	bodies = make([][]byte, 0, count)
 	for range count {
 		var n uint64
 		if n, b, err = uvarint(b); err != nil {
-			return nil, err
+			return 0, nil, err
 		}
 		if n > uint64(len(b)) {
-			return nil, fmt.Errorf("%w: request of %d bytes in %d", errEntry, n, len(b))
+			return 0, nil, fmt.Errorf("%w: request of %d bytes in %d", errEntry, n, len(b))
 		}
-		req := new(ompb.Request)
-		if err := proto.Unmarshal(b[:n], req); err != nil {
+		bodies, b = append(bodies, b[:n]), b[n:]
+	}
+	if len(b) != 0 {
+		return 0, nil, fmt.Errorf("%w: %d bytes too many", errEntry, len(b))
+	}
+	return level, bodies, nil
+}
+
+// decodeRequests returns requests of an entry, without fields that need a higher feature level:
+// oms of an older release ignore them.
+func decodeRequests(level uint32, bodies [][]byte) ([]*ompb.Request, error) {
+	reqs := make([]*ompb.Request, len(bodies))
+	for i, body := range bodies {
+		reqs[i] = new(ompb.Request)
+		if err := proto.Unmarshal(body, reqs[i]); err != nil {
 			return nil, fmt.Errorf("%w: %w", errEntry, err)
 		}
 		if level < ompb.FeatureLevel {
-			ompb.ClearAbove(req.ProtoReflect(), level)
+			ompb.ClearAbove(reqs[i].ProtoReflect(), level)
 		}
-		reqs, b = append(reqs, req), b[n:]
-	}
-	if len(b) != 0 {
-		return nil, fmt.Errorf("%w: %d bytes too many", errEntry, len(b))
 	}
 	return reqs, nil
 }

@@ -155,18 +155,17 @@ func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) []*ompb.Response {
 		tx.SetMeta(metaConfiguration, append(row, l.Data...))
 		return nil
 	}
-	reqs, err := decodeEntry(l.Data)
-	if err != nil {
-		panic(fmt.Errorf("raftnode: entry %d: %w", l.Index, err))
-	}
-	out := make([]*ompb.Response, len(reqs))
-	for i, req := range reqs {
-		out[i] = state.Apply(tx, l.Index, req)
+	var out []*ompb.Response
+	err := eachRequest(tx, l.Data, func(req *ompb.Request) {
+		out = append(out, state.Apply(tx, l.Index, req))
 		f.recovered(req.GetResumeFromCopy().GetId())
 		f.lastTime.Store(req.TimeNs)
 		f.earliest.Store(cmp.Or(req.EarliestNs, req.TimeNs))
+	})
+	if err != nil {
+		panic(fmt.Errorf("raftnode: entry %d: %w", l.Index, err))
 	}
-	f.requests.Add(uint64(len(reqs)))
+	f.requests.Add(uint64(len(out)))
 	f.level.Store(state.FeatureLevel(tx))
 	f.joined(tx)
 	return out

@@ -231,3 +231,12 @@ func TestCutLogIsReadAfterRestart(t *testing.T) {
 		}
 	}
 }
+
+// decodeEntry returns all requests of an entry.
+func decodeEntry(b []byte) ([]*ompb.Request, error) {
+	level, bodies, err := splitEntry(b)
+	if err != nil {
+		return nil, err
+	}
+	return decodeRequests(level, bodies)
+}

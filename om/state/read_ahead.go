@@ -1,0 +1,24 @@
+package state
+
+import (
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// ReadAhead reads the rows that Apply will probably need for a request and that no other request shares; see
+// table.Txn.ReadAhead. The request has not been checked. A wrong guess only costs time.
+func ReadAhead(view *table.Txn, req *ompb.Request) {
+	if req.ClientId != "" {
+		table.Results.Has(view, table.ResultKey(req.ClientId, req.Sequence))
+	}
+	r := req.GetCommitKey()
+	if r == nil {
+		return
+	}
+	if b, err := (&call{tx: view, req: req}).sharedBucket(r.Ref, ""); err == nil {
+		table.Keys.Has(view, table.ObjectKey(b.Id, r.Key))
+	}
+	for _, b := range r.Blocks {
+		table.Blocks.Has(view, idOf(b).row())
+	}
+}
