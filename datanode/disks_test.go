@@ -427,3 +427,25 @@ func TestRealFullDisk(t *testing.T) {
 	}
 	intact("at the end")
 }
+
+// The disk fails while only om's metadata changes. The next regular check is far away.
+func TestFailedWriteOfOMStateChecksTheDisk(t *testing.T) {
+	t.Parallel()
+	om, cfg := newOM(), config(t)
+	cfg.DiskCheckInterval, cfg.Cluster = 24*time.Hour, onlyCluster("CID-1")
+	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{Leader: true, ClusterId: "CID-1", Acknowledged: hb.Acknowledged + 1}, nil
+	})
+	cfg.Dirs, cfg.Heartbeat = cfg.Dirs[:1], 50*time.Millisecond
+	s := startOn(t, vfstest.NewFault(vfstest.NewMem(1<<30), func(op vfstest.Op) error {
+		if strings.Contains(op.Name, "om-state.tmp") || strings.Contains(op.Name, "disk-check") {
+			return syscall.EIO
+		}
+		return nil
+	}), cfg, om)
+	select {
+	case <-s.Failed():
+	case <-time.After(40 * time.Second):
+		t.Error("the disk still counts as working")
+	}
+}

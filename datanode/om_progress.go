@@ -101,6 +101,7 @@ func (s *Server) keepOMState(ctx context.Context) {
 		}
 		if err := s.saveOMState(); err != nil {
 			s.log.Warn().Err(err).Msg("could not write how far om's metadata has got, will retry")
+			s.set.NoteError(err)
 			continue
 		}
 		written = now

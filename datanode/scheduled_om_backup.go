@@ -121,6 +121,7 @@ func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error)
 		s.backup.set(time.Now(), pause)
 	} else if ctx.Err() == nil {
 		s.log.Warn().Err(err).Msg("copy om's metadata to this datanode, will retry")
+		s.set.NoteError(err)
 	}
 }
 

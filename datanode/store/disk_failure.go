@@ -63,9 +63,13 @@ func (s *Set) IsolateHanging(now time.Time) {
 	}
 }
 
-// CheckRequests returns a channel that receives a value when a read has failed and the disks
-// should be checked soon.
+// CheckRequests returns a channel that receives a value when the disks should be checked soon.
 func (s *Set) CheckRequests() <-chan struct{} { return s.checkSoon }
+
+// NoteError requests a check if err, from a use of a disk that the Set has not seen, means that it may have failed.
+func (s *Set) NoteError(err error) {
+	_ = s.disks[0].noteReadError(err) // the request is for all disks
+}
 
 // FailedDisks counts the isolated disks and all disks.
 func (s *Set) FailedDisks() (failed, total int) {
