@@ -9,6 +9,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 
 	_ "golang.org/x/crypto/x509roots/fallback" // the image has no certificates
 
@@ -17,6 +18,9 @@ import (
 )
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "server" {
+		runtime.LockOSThread() // stay on the first thread, for daemon.RestartWithQuietMonitor
+	}
 	code, ok := image.Run(filepath.Base(os.Args[0]), os.Args[1:])
 	if !ok {
 		code = root.Main(os.Args[1:])
