@@ -40,6 +40,9 @@ func (c *Cluster) startGateway() error {
 		return err
 	}
 	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
+	if c.disks != nil {
+		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
+	}
 	if c.s3g, err = s3g.Open(cfg, c.client, c.log("s3g")); err == nil {
 		c.parts = append(c.parts, c.s3g.Close)
 	}

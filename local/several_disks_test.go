@@ -365,6 +365,7 @@ func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	if err := m.client.CreateVolume(t.Context(), "volume", "owner"); !strings.Contains(fmt.Sprint(err), "read-only") {
 		t.Error(err)
 	}
+	m.probes(map[string]int{"cluster": 503, "cluster/read": 200, "ready": 200, "live": 200})
 	status, err := m.client.Status(t.Context())
 	if want := "ozone admin disk recover " + filepath.Dir(m.tables()); !strings.Contains(fmt.Sprint(status), want) {
 		t.Errorf("the status lacks %q: %+v, %v", want, status.Problems, err)
@@ -374,6 +375,19 @@ func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	}
 	m.await("disk1:ok disk2:ok disk3:ok")
 	m.put()
+	m.probes(map[string]int{"cluster": 200})
+}
+
+// probes checks the status codes of MinIO's health checks.
+func (m *machine) probes(want map[string]int) {
+	m.t.Helper()
+	for name, code := range want {
+		resp, err := http.Get(m.Endpoint() + "/minio/health/" + name)
+		m.must(err)
+		if m.must(resp.Body.Close()); resp.StatusCode != code {
+			m.t.Errorf("%s: %s, want %d", name, resp.Status, code)
+		}
+	}
 }
 
 // TestChangesFromTheJournal: the om of several disks has no raft log, and continues a backup from its journal.

@@ -69,7 +69,7 @@ var healthPaths = map[string]bool{
 // so that an overloaded gateway is not restarted.
 //
 // The status is 200, or 503 if the gateway cannot serve requests. A process whose store has
-// stopped responding is still alive.
+// stopped responding is still alive. As on MinIO, the check of the cluster also fails if the store is read-only.
 func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	ofStore, ok := healthPaths[r.URL.Path]
 	if !ok || (r.Method != http.MethodGet && r.Method != http.MethodHead) || r.Header["Authorization"] != nil ||
@@ -81,7 +81,8 @@ func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	if state.err != nil {
 		w.Header()["X-Minio-Server-Status"] = []string{"offline"}
 	}
-	if state.starting || (ofStore && state.err != nil) {
+	readOnly := r.URL.Path == "/minio/health/cluster" && g.cfg.ReadOnly != nil && g.cfg.ReadOnly()
+	if state.starting || (ofStore && state.err != nil) || readOnly {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	return true
