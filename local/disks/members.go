@@ -273,7 +273,7 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 		err = ozerr.Wrap(ozerr.InvalidRequest, err, "the folder cannot be used")
 	}
 	if err != nil {
-		d.end(err, false)
+		d.Fail(err) // if it owns its path by now, the folder is tried again
 	}
 	return err
 }

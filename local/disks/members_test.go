@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 
@@ -237,4 +238,44 @@ func TestOnlyAddedDisksAreLeft(t *testing.T) {
 			s.starts() // a store with other folders has nothing to do with that disk
 		})
 	}
+}
+
+// The cause of the failure goes away without a change that watch could see, as after chown.
+func TestFailedAddIsTriedAgain(t *testing.T) {
+	s := newShelf(t, 3)
+	s.stop()
+	obstacle := s.path(3, "in_use.lock")
+	s.must(os.RemoveAll(s.path(3)), os.MkdirAll(obstacle, 0o750))
+	s.starts()
+	if s.set.Add(t.Context(), s.path(3), false) == nil {
+		t.Fatal("the folder was added")
+	}
+	s.must(os.Remove(obstacle))
+	if d := s.disk(3); d.retry.IsZero() {
+		t.Fatal("the folder is never tried again")
+	} else {
+		d.notePlace()
+		d.retry = time.Now()
+	}
+	s.await("+++")
+}
+
+func TestFolderOfARemovedLostDiskIsNoTrouble(t *testing.T) {
+	s := newShelf(t, 4)
+	id := s.disk(1).ID()
+	s.must(os.Rename(s.path(1), s.path(1)+".out"), os.WriteFile(s.path(1), nil, 0o600))
+	s.await("-+++")
+	s.must(s.set.Remove(t.Context(), id))
+	for range 2 {
+		if folder := s.set.Status().Disks[3]; !folder.Removed() {
+			t.Errorf("%s: %v", folder.Path, folder.Trouble)
+		}
+		s.starts()
+	}
+}
+
+func TestOneFolderUnderTwoNames(t *testing.T) {
+	s := emptyShelf(t, 3)
+	s.must(os.Mkdir(s.path(1), 0o750), os.Symlink(s.path(1), s.path(3)))
+	s.refuses(s.path(1) + " and " + s.path(3) + " are the same folder")
 }

@@ -31,6 +31,9 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 			!slices.ContainsFunc(s.InUse(), func(d *Disk) bool { return d.oldList != "" })
 		err = s.tend(ctx)
 	}
+	if errors.Is(err, dirlock.ErrInUse) {
+		err = cmp.Or(s.checkDistinct(), err)
+	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -100,6 +103,21 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// checkDistinct returns an error if two paths lead to the same folder.
+func (s *Set) checkDistinct() error {
+	paths := map[place]string{}
+	for _, d := range s.all() {
+		d.mu.Lock()
+		folder := place{device: d.place.device, inode: d.place.inode}
+		d.mu.Unlock()
+		if other := paths[folder]; other != "" && folder.inode != 0 {
+			return ozerr.New(ozerr.InvalidArgument, "%s and %s are the same folder", other, d.Path)
+		}
+		paths[folder] = d.Path
+	}
+	return nil
 }
 
 // answering returns the folders that could be examined, and have no trouble.

@@ -60,6 +60,9 @@ func (s *Set) Status() Status {
 	for _, d := range s.all() {
 		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
 		if err := d.Trouble(); err != nil && !listed {
+			if now.vacated(d.Path) && !errors.Is(err, errRemoved) { // the disk may have been lost, or still be broken
+				err = errVacated
+			}
 			st.Disks = append(st.Disks, Info{Member: Member{Path: d.Path}, Trouble: err})
 		}
 	}
