@@ -268,10 +268,20 @@ func (p *omProcess) pagesAddress() string {
 type omOutput struct {
 	log         zerolog.Logger
 	last, panic string
+	unfinished  string // Go's runtime writes its lines in pieces
 }
 
+// longestLine is the size in bytes from which omOutput does not wait for the end of a line.
+const longestLine = 1 << 20
+
 func (o *omOutput) Write(p []byte) (int, error) {
-	for line := range strings.Lines(strings.TrimSpace(string(p))) {
+	text := o.unfinished + string(p)
+	end := strings.LastIndexByte(text, '\n') + 1
+	if len(text)-end >= longestLine {
+		end = len(text)
+	}
+	o.unfinished = text[end:]
+	for line := range strings.Lines(strings.TrimSpace(text[:end])) {
 		if o.last = strings.TrimSpace(line); o.panic != "" || strings.HasPrefix(line, "SCHED ") { // QUIET_MONITOR
 			o.log.Debug().Msg(o.last)
 			continue
@@ -293,5 +303,6 @@ func (o *omOutput) Write(p []byte) (int, error) {
 }
 
 func (o *omOutput) explain(exit error) error {
+	_, _ = o.Write([]byte("\n")) // ends the last line; never fails
 	return fmt.Errorf("%w: %s", cmp.Or(exit, errors.New("om has stopped")), cmp.Or(o.panic, o.last))
 }
