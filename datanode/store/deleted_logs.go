@@ -9,7 +9,7 @@ import (
 )
 
 // errDeleted means that the open log is not the file that the next start would find.
-var errDeleted = errors.New("its file was deleted or replaced by another program")
+var errDeleted = errors.New("another program has deleted or replaced its file; it can be read only until the next stop")
 
 // checkName returns errDeleted if the log has lost its name. Other errors say nothing about that, and are left to the
 // checks of the disk. The caller holds appendLock, so this datanode does not extend, replace or remove the log.
