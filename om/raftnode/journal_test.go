@@ -1,6 +1,10 @@
 package raftnode
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -15,6 +19,35 @@ type records struct {
 func (r *records) Append(_ uint64, record []byte) (bool, error) {
 	r.last = record
 	return false, nil
+}
+
+func (*records) Bounds() (base, last uint64, err error) { return 0, 0, nil }
+
+// No later checkpoint can succeed, so om must end. The server then builds the table again from the journal.
+func TestFailedCheckpointEndsANodeWithAJournal(t *testing.T) {
+	c, fatal := oneConfig(t, t.TempDir()), make(chan error, 1)
+	c.Journal, c.CheckpointEntries = &records{}, 1
+	c.Fatal = func(err error) {
+		select {
+		case fatal <- err:
+		default:
+		}
+	}
+	n := openOne(t, c)
+	defer n.Close() //nolint:errcheck // its last checkpoint fails too
+	// After this checkpoint, the next is due only with another entry.
+	if err := errors.Join(n.Checkpoint(), os.Mkdir(filepath.Join(c.Dir, "table", "MARKER.tmp"), 0o750)); err != nil {
+		t.Fatal(err)
+	}
+	mustPropose(t, n, createVolume("volume"))
+	select {
+	case err := <-fatal:
+		if !strings.Contains(err.Error(), "MARKER.tmp") {
+			t.Error(err)
+		}
+	case <-testContext(t).Done():
+		t.Error("the node goes on")
+	}
 }
 
 // The rest is tested with real journals, in package local.
