@@ -177,6 +177,35 @@ func TestDeletedBlocksAreSwept(t *testing.T) {
 	until(t, nodes, "the row is forgotten", func() bool { return deletedRows(t, s) == 0 })
 }
 
+// The limit bounds a batch, not the rate: the run at the beginning of a term goes on until no block is left.
+func TestBacklogOfFreedBlocksWaitsForNoInterval(t *testing.T) {
+	const keys, each = 5, 2
+	cfg, _ := testConfig(t, t.TempDir())
+	cfg.Blocks.DeleteGrace, cfg.Blocks.DeleteInterval, cfg.Blocks.DeleteLimit = time.Hour, time.Hour, 3
+	s := openServer(t, cfg)
+	node, ref := startNodes(t, s, 1)[0], makeBucket(t, s)
+	for range keys {
+		key := &ompb.CommitKey{Ref: ref, Key: "gone", Size: each, Etag: "d41d8cd98f00b204e9800998ecf8427e"}
+		for len(key.Blocks) < each {
+			key.Blocks = append(key.Blocks, &commonpb.Block{Id: leases(t, s, 1, "ONE")[0].Id, BlockLength: 1, Length: 1})
+		}
+		submit(t, s, ompb.New(key))
+		deleteKey(t, s, ref, "gone")
+	}
+	closeServer(t, s)
+
+	cfg.Blocks.DeleteGrace = 0
+	node.s = openServer(t, cfg)
+	defer closeServer(t, node.s)
+	until(t, []*fakeNode{node}, "all blocks are deleted", func() bool {
+		ordered := 0
+		for _, o := range node.taken {
+			ordered += len(o.GetDeleteBlocks().GetBlocks())
+		}
+		return ordered == keys*each
+	})
+}
+
 // Orders are kept in memory only. The next leader sends them again with other ids.
 func TestSweepGoesOnAfterARestart(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
