@@ -1,0 +1,49 @@
+package blocks
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// The history gives way in steps, and the first one may be too small. A writer must not get 507 before the next one.
+func TestWritersWaitWhileSpaceIsFreed(t *testing.T) {
+	const never, s = time.Hour, time.Second
+	for name, c := range map[string]struct {
+		fullBefore, freeingFor, roomAfter, patience time.Duration
+		want                                        error
+		within                                      time.Duration
+	}{
+		"nothing is freed":             {0, 0, never, never, ozerr.DiskFull, 7 * s},
+		"the second step is enough":    {0, 13 * s, 14 * s, never, nil, 15 * s},
+		"the client asks again":        {0, never, never, 15 * s, ozerr.Timeout, 16 * s},
+		"deletions never free enough":  {0, never, never, never, ozerr.DiskFull, 61 * s},
+		"a purge in a long full store": {never, 4 * s, 9 * s, never, nil, 10 * s},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, began := &Manager{gc: &collector{short: true}}, time.Now()
+			if c.fullBefore > 0 {
+				m.fullSince.Store(new(began.Add(-c.fullBefore)))
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
+			defer cancel()
+			_, err := m.awaitSpace(ctx, func() (*ompb.BlockLeases, error) {
+				if time.Since(began) < c.freeingFor {
+					m.gc.noteFreeing()
+				}
+				if time.Since(began) < c.roomAfter {
+					return nil, ozerr.New(ozerr.DiskFull, "full")
+				}
+				return &ompb.BlockLeases{}, nil
+			})
+			if took := time.Since(began); !errors.Is(err, c.want) || took > c.within {
+				t.Errorf("%s: %v after %v, want %v within %v", name, err, took, c.want, c.within)
+			}
+		})
+	}
+}
