@@ -19,6 +19,8 @@ type Config struct {
 	Password string        `conf:"mini.backup.password"`
 	Interval time.Duration `conf:"mini.backup.interval"`
 	Keep     time.Duration `conf:"mini.backup.keep"`
+	// KeepIsDefault lets the value that the backup was last written with take the place of Keep.
+	KeepIsDefault bool
 	// Address is where the blocks of the backup are served during a restore.
 	Address string `conf:"mini.backup.address"`
 
@@ -34,7 +36,7 @@ type Config struct {
 // FromConf reads the settings.
 func FromConf(c *conf.Config) (cfg Config) {
 	c.Fill(&cfg)
-	cfg.From = cmp.Or(cfg.From, cfg.To)
+	cfg.From, cfg.KeepIsDefault = cmp.Or(cfg.From, cfg.To), !c.IsSet("mini.backup.keep")
 	return cfg
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -61,6 +62,31 @@ func (w *Writer) lockUntil() time.Time {
 		return time.Time{}
 	}
 	return time.Now().Add(2 * w.keep)
+}
+
+// checkBucket fails if the bucket has been emptied. If it has only a copy of the files whose locks the catalog knows,
+// the locks are forgotten, and renewed for a new base.
+func (w *Writer) checkBucket(ctx context.Context) error {
+	if w.at.OnDisk() {
+		return nil
+	}
+	versions, err := w.at.KeyVersions(ctx, w.last.Name())
+	if err != nil || !w.locks || len(versions) == 0 {
+		return err
+	}
+	if slices.Contains(versions, w.keyVersion) {
+		return nil
+	}
+	for _, p := range w.catalog.packs {
+		p.LockedUntilNs = 0
+	}
+	w.keyVersion = versions[0]
+	w.locked.Store(false)
+	if w.header.Index > 0 { // the round may be about to continue a chain
+		w.header = ombackup.Header{}
+		return fmt.Errorf("%s %w", w.at, place.ErrSwapped)
+	}
+	return nil
 }
 
 // renewLocks makes sure that the key and the packs of a new base stay locked while the points of its chain are kept.

@@ -168,7 +168,7 @@ func (s *Service) report() client.JobReport {
 	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute}
 	var text []string
 	if w := s.writer.Load(); w != nil {
-		if text = append(text, "in "+w.at.String()); w.locks {
+		if text = append(text, "in "+w.at.String()); w.locked.Load() {
 			if text[0] += ", locked"; w.at.AtMinIO() {
 				text[0] += " (but MinIO's locks do not hold against a stolen key)"
 			}

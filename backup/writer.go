@@ -54,7 +54,10 @@ type Writer struct {
 	keep     time.Duration
 	packSize uint64
 
-	locks    bool     // the place has object lock
+	locks      bool        // the place has object lock
+	keyVersion string      // see backuppb.Point
+	locked     atomic.Bool // the newest point is, in this place
+
 	catalog  *Catalog // all packs that the next point may use
 	unsaved  int      // how many packs at the end of the catalog are in no point yet
 	progress []string // files that list those
@@ -101,13 +104,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		return nil, err
 	}
 	if newest != nil {
-		w.last, w.catalog = newest.Point, NewCatalog(newest.Packs())
-		if newest.Files[len(newest.Files)-1].Lost == 0 {
-			w.complete = newest.Time
-		}
-		if ns := newest.Files[0].VerifiedNs; ns > 0 {
-			w.verified = time.Unix(0, ns)
-		}
+		w.continueFrom(newest, cfg)
 	}
 	if err := w.loadProgress(ctx); err != nil {
 		return nil, err
@@ -118,6 +115,20 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		w.complete, w.damaged = time.Time{}, true
 	}
 	return w, place.UnlessHidden(err)
+}
+
+func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
+	base := newest.Files[0]
+	w.last, w.catalog, w.keyVersion = newest.Point, NewCatalog(newest.Packs()), base.KeyVersion
+	if newest.Files[len(newest.Files)-1].Lost == 0 {
+		w.complete = newest.Time
+	}
+	if base.VerifiedNs > 0 {
+		w.verified = time.Unix(0, base.VerifiedNs)
+	}
+	if cfg.KeepIsDefault {
+		w.keep = cmp.Or(time.Duration(base.KeepNs), w.keep)
+	}
 }
 
 // refuseOwnBucket keeps a store from backing up its own backup, over and over.
@@ -209,6 +220,9 @@ func (w *Writer) withChanges(ctx context.Context,
 		return err
 	}
 	defer stream.Close()
+	if err := w.checkBucket(ctx); err != nil {
+		return err
+	}
 	in := bufio.NewReader(stream)
 	blocks, err := ombackup.ReadBlocks(in)
 	if err != nil {
@@ -249,6 +263,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
 		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, r.SecretKey
 		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
+		file.KeepNs, file.KeyVersion = int64(w.keep), w.keyVersion
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
 		}
@@ -259,6 +274,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	}
 	w.last, w.header, w.catalog, w.excess, w.unsaved, w.lost = point, h, catalog, excess, 0, lost
 	w.damaged = false
+	w.locked.Store(w.locks)
 	w.removeProgress(ctx)
 	return nil
 }

@@ -142,12 +142,13 @@ func (s *Server) backupHeader(tx *table.Txn) backup.Header {
 		Time: time.Now().UTC(), Recovery: state.Recovery(tx), Secure: s.cfg.Secure}
 }
 
-// backupRoom returns how many bytes backups may use. Twice the reserve of the disk stays free.
+// backupRoom returns how many bytes backups may use. The reserve of the disk and a quarter more stay free.
+// That is less than a datanode leaves, so a store that is full of objects can still be backed up.
 func (s *Server) backupRoom() (uint64, error) {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
 		return 0, err
 	}
-	reserve := 2 * Reserve(s.space.min, capacity)
+	reserve := Reserve(s.space.min, capacity) / 4 * 5
 	return free - min(reserve, free), nil
 }

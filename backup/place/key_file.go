@@ -33,7 +33,7 @@ const (
 
 // ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or the file that
 // was written last.
-var ErrSwapped = errors.New("does not have the same files as before: was its disk swapped?")
+var ErrSwapped = errors.New("does not have the same files as before: was it emptied, or its disk swapped?")
 
 func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
@@ -182,4 +182,21 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 // LockKey extends the lock of the key files.
 func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 	return errors.Join(p.Lock(ctx, keyFile, until), p.Lock(ctx, keyCopy, until))
+}
+
+// KeyVersions returns the ids of the versions of the key files in a bucket, the oldest first. A copy of the backup has
+// other ones. If the bucket has been emptied, it fails with ErrSwapped.
+func (p *Place) KeyVersions(ctx context.Context, witness string) (ids []string, err error) {
+	versions, err := p.stored(ctx, keyFile)
+	if err == nil && len(versions) == 0 {
+		if _, err = p.MendKey(ctx, witness); errors.Is(err, ErrNotThere) {
+			return nil, fmt.Errorf("%s %w", p, ErrSwapped)
+		} else if err == nil {
+			versions, err = p.stored(ctx, keyFile)
+		}
+	}
+	for _, v := range slices.Backward(versions) {
+		ids = append(ids, v.id)
+	}
+	return ids, p.explain("list", keyFile, err)
 }

@@ -138,8 +138,9 @@ func replay(t *testing.T, transcript string, c cli.Cluster) string {
 	return got.String()
 }
 
-// stable replaces times, which differ in every run.
+// stable replaces times and the ids of blocks, which differ in every run.
 func stable(text string) string {
+	text = regexp.MustCompile(`(block \d+/)\d+`).ReplaceAllString(text, "${1}ID")
 	text = regexp.MustCompile(`generated at \S+`).ReplaceAllString(text, "generated at TIME")
 	return regexp.MustCompile(`"reportTimeStamp": "[^"]+"`).ReplaceAllString(text, `"reportTimeStamp": "TIME"`)
 }

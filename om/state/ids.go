@@ -42,9 +42,13 @@ func (c *call) skipIDs(r *ompb.SkipIDs) (*ompb.Response, error) {
 // raiseIDs makes all ids that are reserved later at least to.
 func (c *call) raiseIDs(to uint64) {
 	for _, kind := range reservedIDs() {
-		next := c.nextIDs(kind, 0)
-		c.nextIDs(kind, max(next, to)-next)
+		c.raiseID(kind, to)
 	}
+}
+
+func (c *call) raiseID(kind string, to uint64) {
+	next := c.nextIDs(kind, 0)
+	c.nextIDs(kind, max(next, to)-next)
 }
 
 func (c *call) reserveIDs(r *ompb.ReserveIDs) (*ompb.Response, error) {
@@ -54,6 +58,7 @@ func (c *call) reserveIDs(r *ompb.ReserveIDs) (*ompb.Response, error) {
 	if r.Count == 0 || r.Count > 1<<32 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "cannot reserve %d ids", r.Count)
 	}
+	c.raiseID(r.Kind, r.AtLeast)
 	from := c.nextIDs(r.Kind, r.Count)
 	return &ompb.Response{Result: &ompb.Response_Ids{Ids: &ompb.IDRange{First: from, End: from + r.Count}}}, nil
 }

@@ -102,8 +102,12 @@ type Point struct {
 	SecretKey      []byte `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`                // om's, in secure mode
 	EncryptionKeys []byte `protobuf:"bytes,9,opt,name=encryption_keys,json=encryptionKeys,proto3" json:"encryption_keys,omitempty"` // the text of the gateways' key file
 	VerifiedNs     int64  `protobuf:"varint,10,opt,name=verified_ns,json=verifiedNs,proto3" json:"verified_ns,omitempty"`           // when the files were last checked
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	KeepNs         int64  `protobuf:"varint,12,opt,name=keep_ns,json=keepNs,proto3" json:"keep_ns,omitempty"`                       // for how long points are kept
+	// In a bucket with object lock, a version of the key files. If it is gone, the backup has been copied, and
+	// Pack.locked_until_ns is about the original.
+	KeyVersion    string `protobuf:"bytes,13,opt,name=key_version,json=keyVersion,proto3" json:"key_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Point) Reset() {
@@ -211,6 +215,20 @@ func (x *Point) GetVerifiedNs() int64 {
 		return x.VerifiedNs
 	}
 	return 0
+}
+
+func (x *Point) GetKeepNs() int64 {
+	if x != nil {
+		return x.KeepNs
+	}
+	return 0
+}
+
+func (x *Point) GetKeyVersion() string {
+	if x != nil {
+		return x.KeyVersion
+	}
+	return ""
 }
 
 // Pack is a file with pieces of blocks.
@@ -385,7 +403,7 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x03Key\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xdf\x02\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\x99\x03\n" +
 	"\x05Point\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
@@ -400,7 +418,10 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x0fencryption_keys\x18\t \x01(\fR\x0eencryptionKeys\x12\x1f\n" +
 	"\vverified_ns\x18\n" +
 	" \x01(\x03R\n" +
-	"verifiedNs\"\xa1\x01\n" +
+	"verifiedNs\x12\x17\n" +
+	"\akeep_ns\x18\f \x01(\x03R\x06keepNs\x12\x1f\n" +
+	"\vkey_version\x18\r \x01(\tR\n" +
+	"keyVersion\"\xa1\x01\n" +
 	"\x04Pack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12%\n" +

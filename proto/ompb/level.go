@@ -7,7 +7,7 @@ import (
 
 // FeatureLevel is the highest feature level that this version supports. A release increases it
 // when logged requests get new types or fields that change the result of Apply.
-const FeatureLevel = 6
+const FeatureLevel = 7
 
 // ClearAbove removes all fields that need a higher feature level than level, in m and the
 // messages in it. It returns the name of one of them, or "" if there was none.

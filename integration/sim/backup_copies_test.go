@@ -1,0 +1,99 @@
+package sim
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+)
+
+// TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written
+// after the snapshot, and must not take new blocks for those.
+func TestBackupAfterARollback(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		want := objects{"old": c.store("old", 100)}
+		c.stop("s3g1", "om1", "dn1")
+		dir, disk := c.copyOf(c.dirs["om1"]), c.disks["dn1"]
+		c.disks["dn1"] = disk.afterPowerLoss(1)
+		restart := func() {
+			c.admin = c.newClient("admin at "+time.Now().String(), c.oms...) // the last one has leases
+			c.startSite()
+		}
+		restart()
+		c.store("dropped", 100)
+		c.awaitBackup(3 * time.Minute)
+		c.stop("s3g1", "om1", "dn1")
+
+		c.dirs["om1"], c.disks["dn1"] = dir, disk
+		restart()
+		want["new"] = c.store("new", 100)
+		c.awaitBackup(3 * time.Minute)
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+// TestMovedBackupIsLocked copies a backup to another prefix, where its files have no locks, and continues it there.
+func TestMovedBackupIsLocked(t *testing.T) {
+	withBackup(t, true, func(cfg *backup.Config) { cfg.To += "-before" }, func(c *cluster, v *vault) {
+		want := objects{"a": c.store("a", 2<<20)}
+		c.awaitBackup(3 * time.Minute)
+		c.stop("s3g1")
+		for o := range v.thief.ListObjectsIter(v.ctx(), "vault", minio.ListObjectsOptions{Prefix: "store-before/", Recursive: true}) {
+			content, err := v.thief.GetObject(v.ctx(), "vault", o.Key, minio.GetObjectOptions{})
+			v.must(err)
+			_, err = v.thief.PutObject(v.ctx(), "vault", strings.Replace(o.Key, "-before", "", 1), content, o.Size,
+				minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true})
+			v.must(errors.Join(err, content.Close()))
+		}
+		c.backup.To = vaultAddress
+		c.start("s3g1")
+		c.awaitBackup(3 * time.Minute)
+		for o := range v.thief.ListObjectsIter(v.ctx(), "vault", minio.ListObjectsOptions{Recursive: true, WithVersions: true}) {
+			_ = v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{VersionID: o.VersionID}) // unless it is locked
+		}
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+func TestEmptiedBucketGetsANewBackup(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		want := objects{"a": c.store("a", 2<<20)}
+		c.awaitBackup(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // for the first check
+		for name := range v.files("") {
+			v.must(v.thief.RemoveObject(v.ctx(), "vault", name, minio.RemoveObjectOptions{}))
+		}
+		want["b"] = c.store("b", 100)
+		c.awaitBackup(4 * time.Minute)
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+// TestBackupRemembersHowLongItKeepsPoints: a command or a restored store without the setting must not prune by the
+// default, which is a minute here.
+func TestBackupRemembersHowLongItKeepsPoints(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		at, before := v.points()
+		c.stop("s3g1")
+		p := &process{network: c.net.Process("command")}
+		defer p.parts.Close()
+		leader, _ := c.connect(p, "command", c.oms, false)
+		store := backup.Store{Client: c.admin, OMs: backup.Sources(leader.OMs())}
+		for range 3 {
+			w, err := backup.NewWriter(c.ctx(), store, at, backup.Config{Keep: time.Minute, KeepIsDefault: true})
+			c.must(err)
+			c.must(w.Round(c.ctx(), false))
+			_, err = w.Check(c.ctx())
+			c.must(err)
+			time.Sleep(2 * time.Minute)
+		}
+		if _, after := v.points(); after[0] != before[0] {
+			t.Errorf("%s is gone", before[0].Name())
+		}
+	})
+}
