@@ -82,6 +82,9 @@ func TestANewLeaderAtEachStep(t *testing.T) {
 	}
 }
 
+// smallReserve is what a small disk needs to accept new blocks.
+const smallReserve = 8 << 20
+
 func TestWhatAConversionWaitsFor(t *testing.T) {
 	for _, test := range []struct {
 		name, waits   string
@@ -90,9 +93,13 @@ func TestWhatAConversionWaitsFor(t *testing.T) {
 		{"an old om", "upgrade", func(c *cluster) { c.level = 3 }, func(c *cluster) { c.level = 4 }},
 		{"full disks", "datanodes", func(c *cluster) {
 			for _, d := range c.disks[:2] {
-				d.capacity = d.used() + c.cfg.MinFree + blockBytes
+				d.capacity = d.used() + smallReserve + blockBytes
 			}
-		}, func(c *cluster) { c.disks[0].capacity, c.disks[1].capacity = 1<<30, 1<<30 }},
+		}, func(c *cluster) { // less than large disks keep free
+			for _, d := range c.disks[:2] {
+				d.capacity = d.used() + smallReserve + 3*twelveBlocks.bytes()
+			}
+		}},
 		{"a machine without which two shards share one", "datanodes", func(c *cluster) { c.disks[0].capacity = c.disks[0].used() },
 			func(c *cluster) { c.addDisk("g") }},
 	} {
@@ -349,7 +356,7 @@ func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 	c := encoded(t, "aaaaa", rs32, 3)
 	c.setScheme("auto")
 	flapping := c.addDisk("a")
-	flapping.capacity = c.cfg.MinFree + twelveBlocks.bytes()/2
+	flapping.capacity = smallReserve + twelveBlocks.bytes()/2
 	if c.pass(time.Hour); len(c.given) > 0 || c.report().Encoding.Encoded.Containers != 3 {
 		t.Fatalf("orders %v\n%s", c.given, c.describe())
 	}

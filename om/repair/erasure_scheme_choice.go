@@ -93,13 +93,13 @@ func (l layout) allows(domains []fleet.FailureDomain, scheme ompb.Scheme) bool {
 // roomOn returns the largest number of bytes that enough of the nodes can take.
 func (s *survey) roomOn(nodes []fleet.Candidate, enough func([]fleet.Candidate) bool) uint64 {
 	sorted := slices.SortedFunc(slices.Values(nodes), func(a, b fleet.Candidate) int {
-		return cmp.Compare(b.Remaining, a.Remaining)
+		return cmp.Compare(s.spare(b), s.spare(a))
 	})
 	last := sort.Search(len(sorted), func(i int) bool { return enough(sorted[:i+1]) })
 	if last == len(sorted) {
 		return 0
 	}
-	return max(sorted[last].Remaining, s.cfg.MinFree) - s.cfg.MinFree
+	return s.spare(sorted[last])
 }
 
 // goal returns how a container should be stored.

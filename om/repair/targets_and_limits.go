@@ -252,7 +252,7 @@ func (p *plan) target(c evaluation.Container, a evaluation.Action, bytes uint64)
 	others := c.DomainsWithout(a.Replaces)
 	var candidates []fleet.Candidate
 	for _, n := range p.targets {
-		if n.Remaining >= bytes+p.cfg.MinFree && p.free(c, n.ID) && p.room(n.ID, "", 1) &&
+		if p.spare(n) >= max(bytes, 1) && p.free(c, n.ID) && p.room(n.ID, "", 1) &&
 			(!a.Safer || fleet.Safer(others, n.Domain)) {
 			candidates = append(candidates, n)
 		}

@@ -34,10 +34,15 @@ func (p *plan) idle(node string) bool {
 	return p.unlimited || (!p.converting[node] && p.room(node, "", conversionShare))
 }
 
+// spare returns the bytes that a node can take and still accept new blocks.
+func (s *survey) spare(n fleet.Candidate) uint64 {
+	return n.Remaining - min(n.Remaining, fleet.LeastRoom(s.used[n.ID].Capacity, s.cfg.MinFree))
+}
+
 // roomy returns those of the nodes that have room for more bytes when all orders are carried out.
 func (p *plan) roomy(nodes []fleet.Candidate, bytes uint64) (list []fleet.Candidate) {
 	for _, n := range nodes {
-		if n.Remaining >= p.incoming[n.ID]+bytes+p.cfg.MinFree {
+		if p.spare(n) >= max(p.incoming[n.ID]+bytes, 1) {
 			n.Remaining -= p.incoming[n.ID]
 			list = append(list, n)
 		}

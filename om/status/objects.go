@@ -47,7 +47,7 @@ func writable(f *Facts) *ompb.Problem {
 	for _, n := range f.Datanodes {
 		switch {
 		case n.Health != fleet.Healthy || f.OutOf[n.ID] || fleet.AllFailed(n.Disks):
-		case n.Remaining > f.MinFree:
+		case n.Remaining >= max(fleet.LeastRoom(n.Capacity, f.MinFree), 1):
 			usable++
 		default:
 			full++

@@ -122,7 +122,7 @@ func TestAssess(t *testing.T) {
 		"room for two copies": {func(f *Facts) { f.OutOf["1"], f.OutOf["2"] = true, true }, "New objects get too few copies", "", false},
 		"nowhere to write": {func(f *Facts) {
 			for i := range f.Datanodes {
-				f.Datanodes[i].Remaining, f.Datanodes[i].Capacity = 1<<30, 5<<30
+				f.Datanodes[i].Remaining, f.Datanodes[i].Capacity = 7<<20, 35<<20
 			}
 		}, "New objects cannot be stored", "", true},
 	} {
