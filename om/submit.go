@@ -118,7 +118,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	}
 	switch op := req.Op.(type) {
 	case *ompb.Request_AllocateBlocks:
-		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks)
+		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, s.history.GivingWay)
 		if err != nil {
 			return nil, err
 		}

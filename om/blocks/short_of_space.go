@@ -19,10 +19,8 @@ const (
 	spaceNoticed = 3 * time.Second
 	// spaceReported is how long the space of deleted blocks needs to appear in a heartbeat.
 	spaceReported = 5 * time.Second
-	// spaceWait is how long a writer waits at least while blocks are being deleted. Clients ask again after 15 seconds.
+	// spaceWait is the longest wait of a writer, unless the history is giving way. Clients ask again after 15 seconds.
 	spaceWait = 12 * time.Second
-	// hopeless is how long deletions may go on without letting any write through, before writers stop waiting longer.
-	hopeless = time.Minute
 )
 
 // SetShort says whether space is short, and reports whether DeleteFreed should run now instead of after its interval:
@@ -53,12 +51,15 @@ func (m *Manager) Freeing() bool { return isWithin(m.gc.freeing.Load(), spaceRep
 func isWithin(last *time.Time, d time.Duration) bool { return last != nil && time.Since(*last) < d }
 
 // AllocateOrWait is Allocate, but waits if the disks are full and space may be about to become free. It fails with
-// DiskFull if that is not so, and with Timeout if the context ends first.
-func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks) (*ompb.BlockLeases, error) {
-	return m.awaitSpace(ctx, func() (*ompb.BlockLeases, error) { return m.Allocate(ctx, req) })
+// DiskFull if that is not so, and with Timeout if the context ends first. givingWay reports whether the history has
+// just freed a considerable amount.
+func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
+	givingWay func() bool) (*ompb.BlockLeases, error) {
+	return m.awaitSpace(ctx, givingWay, func() (*ompb.BlockLeases, error) { return m.Allocate(ctx, req) })
 }
 
-func (m *Manager) awaitSpace(ctx context.Context, try func() (*ompb.BlockLeases, error)) (*ompb.BlockLeases, error) {
+func (m *Manager) awaitSpace(ctx context.Context, givingWay func() bool,
+	try func() (*ompb.BlockLeases, error)) (*ompb.BlockLeases, error) {
 	for began := time.Now(); ; {
 		leases, err := try()
 		if err == nil {
@@ -67,8 +68,8 @@ func (m *Manager) awaitSpace(ctx context.Context, try func() (*ompb.BlockLeases,
 		if !errors.Is(err, ozerr.DiskFull) {
 			return leases, err
 		}
-		m.fullSince.CompareAndSwap(nil, new(time.Now()))
-		if since := m.fullSince.Load(); since != nil && !m.expectsSpace(time.Since(*since), time.Since(began)) {
+		m.fullSince.CompareAndSwap(nil, &began)
+		if !givingWay() && (time.Since(began) > spaceWait || !m.expectsSpace()) {
 			return nil, err
 		}
 		if !ticks.Sleep(ctx, 100*time.Millisecond) {
@@ -77,12 +78,10 @@ func (m *Manager) awaitSpace(ctx context.Context, try func() (*ompb.BlockLeases,
 	}
 }
 
-// expectsSpace reports whether a writer should wait on, given how long the disks have been full and it has waited.
-func (m *Manager) expectsSpace(full, waited time.Duration) bool {
-	if full > hopeless && waited > spaceWait {
-		return false
-	}
-	// If the freed space was too little, om frees more only after it has been reported. The history may also
-	// need another round of heartbeats to see that the disks are full.
-	return full <= 2*spaceNoticed || isWithin(m.gc.freeing.Load(), spaceReported+spaceNoticed)
+// expectsSpace reports whether the disks have only just become full, or blocks have just been deleted. If the freed
+// space was too little, om frees more only after it has been reported. The history may also need another round of
+// heartbeats to see that the disks are full.
+func (m *Manager) expectsSpace() bool {
+	since := m.fullSince.Load()
+	return since == nil || isWithin(since, 2*spaceNoticed) || isWithin(m.gc.freeing.Load(), spaceReported+spaceNoticed)
 }

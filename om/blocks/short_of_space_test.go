@@ -15,24 +15,22 @@ import (
 func TestWritersWaitWhileSpaceIsFreed(t *testing.T) {
 	const never, s = time.Hour, time.Second
 	for name, c := range map[string]struct {
-		fullBefore, freeingFor, roomAfter, patience time.Duration
-		want                                        error
-		within                                      time.Duration
+		freeingFor, givingWayFor, roomAfter, patience time.Duration
+		want                                          error
+		within                                        time.Duration
 	}{
 		"nothing is freed":             {0, 0, never, never, ozerr.DiskFull, 7 * s},
-		"the second step is enough":    {0, 13 * s, 14 * s, never, nil, 15 * s},
-		"the client asks again":        {0, never, never, 15 * s, ozerr.Timeout, 16 * s},
-		"deletions never free enough":  {0, never, never, never, ozerr.DiskFull, 61 * s},
-		"a purge in a long full store": {never, 4 * s, 9 * s, never, nil, 10 * s},
+		"tiny blocks are freed":        {never, 0, never, never, ozerr.DiskFull, 13 * s},
+		"the second step is enough":    {13 * s, 16 * s, 14 * s, never, nil, 15 * s},
+		"the client asks again":        {never, never, never, 15 * s, ozerr.Timeout, 16 * s},
+		"the last step was not enough": {13 * s, 14 * s, never, never, ozerr.DiskFull, 15 * s},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, began := &Manager{gc: &collector{short: true}}, time.Now()
-			if c.fullBefore > 0 {
-				m.fullSince.Store(new(began.Add(-c.fullBefore)))
-			}
 			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
 			defer cancel()
-			_, err := m.awaitSpace(ctx, func() (*ompb.BlockLeases, error) {
+			givingWay := func() bool { return time.Since(began) < c.givingWayFor }
+			_, err := m.awaitSpace(ctx, givingWay, func() (*ompb.BlockLeases, error) {
 				if time.Since(began) < c.freeingFor {
 					m.gc.noteFreeing()
 				}

@@ -122,6 +122,9 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 		dropped, err = s.expire(ctx, "space", op)
 		d.left -= min(d.left, d.measure(dropped.GetObjects(), dropped.GetFreedBytes()))
 	}
+	if d.where != "" && dropped.GetFreedBytes() >= considerable {
+		s.gaveWay.Store(new(time.Now()))
+	}
 	if d.where != "" && dropped.GetObjects() > 0 && op.ToIndex > b.due {
 		s.noteShortage(d.where)
 	}

@@ -63,8 +63,9 @@ type Service struct {
 	freed    []freed            // lately, the oldest first
 	ledgers  map[uint64]*ledger // by bucket
 	shortage atomic.Pointer[shortage]
-	held     atomic.Pointer[[]string] // see Held
-	past     atomic.Pointer[uint64]   // see PastBytes
+	gaveWay  atomic.Pointer[time.Time] // see GivingWay
+	held     atomic.Pointer[[]string]  // see Held
+	past     atomic.Pointer[uint64]    // see PastBytes
 
 	watched     map[uint64]*watched      // by bucket
 	massChanges atomic.Pointer[[]string] // see MassChanges

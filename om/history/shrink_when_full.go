@@ -167,6 +167,16 @@ func (s *Service) coming(now time.Time) (bytes uint64) {
 	return bytes
 }
 
+// considerable is how many bytes the history must free at once to make writers wait longer. Otherwise one client could
+// delay the errors of all others by deleting tiny objects.
+const considerable = 1 << 20
+
+// GivingWay reports whether the history has freed space on full datanodes so lately that it may not be usable yet.
+func (s *Service) GivingWay() bool {
+	last := s.gaveWay.Load()
+	return last != nil && time.Since(*last) < s.cfg.Settle
+}
+
 // maxCountedBlocks limits the rows that roomSoon reads.
 const maxCountedBlocks = 100_000
 
