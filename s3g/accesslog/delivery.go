@@ -34,6 +34,7 @@ const (
 	tick       = time.Second
 	retryTime  = 30 * time.Second // after a failure
 	putTimeout = 30 * time.Second
+	stopGrace  = 3 * time.Second
 )
 
 // Log collects lines and delivers them.
@@ -123,10 +124,14 @@ func (l *Log) notify() {
 	}
 }
 
-// Run delivers lines until ctx ends.
+// Run delivers lines until ctx ends. A delivery that is under way then gets a little more time: if it were given up, it
+// might be stored all the same, and Flush would store its lines again.
 func (l *Log) Run(ctx context.Context) {
+	delivering, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
 	for ticks.Wait(ctx, min(tick, l.interval), l.wake) {
-		l.deliver(ctx, false)
+		l.deliver(delivering, false)
 	}
 }
 

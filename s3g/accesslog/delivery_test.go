@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -158,4 +159,25 @@ func TestMemory(t *testing.T) {
 	if l.size > maxMemory+2<<20 || s.lost < 60 || len(l.batches) != 1 {
 		t.Errorf("%d bytes of %d buckets, %v lines were lost", l.size, len(l.batches), s.lost)
 	}
+}
+
+// The gateway stops after om has stored an object, but before its response has arrived.
+func TestStopStoresNoLineTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		running, stop := context.WithCancel(t.Context())
+		stored := 0
+		put := func(ctx context.Context, _ string, _ []byte) error {
+			stored++
+			stop()
+			time.Sleep(time.Second)
+			return ctx.Err()
+		}
+		find := func(context.Context, string) (*Target, error) { return &Target{Put: put}, nil }
+		l := New(find, time.Minute, func(float64) {}, zerolog.Nop())
+		l.Add(testRecord("b"))
+		l.Run(running)
+		if l.Flush(t.Context()); stored != 1 {
+			t.Errorf("the line was stored %d times", stored)
+		}
+	})
 }
