@@ -37,6 +37,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	}
 	p := &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt()}
 	if c.clusterHistory() != nil {
+		c.holdAge(k)
 		k.CurrentSince = currentSince(k)
 		p.Before = &ompb.BeforeAppend{
 			Index: c.index, Generation: k.Generation, Ordinal: k.Ordinal, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
@@ -135,7 +136,7 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	}
 	before := k.Parts[n].Before
 	k.Generation, k.Ordinal, k.ModifiedNs, k.Etag = before.Generation, before.Ordinal, before.ModifiedNs, before.Etag
-	k.Parts, k.Appends = k.Parts[:n], nil
+	k.Parts, k.Appends, k.WrittenIndex = k.Parts[:n], nil, min(k.WrittenIndex, k.Generation)
 	switch {
 	case n == 0:
 		k.Checksums = nil
@@ -145,6 +146,16 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 		k.Checksums = joinChecksums(k.Parts[0].Checksums, k.Parts...)
 	}
 	return k
+}
+
+// positionThen returns the position that a complete version had at a raft index, or its first one if it was written
+// later. Each append moves a version. The parts that it has got with a copy or a rename do not count.
+func positionThen(k *ompb.KeyInfo, at uint64) position {
+	p := positionOf(k)
+	for i := len(k.Parts) - 1; i >= 0 && p.generation > at && k.Parts[i].Before.GetIndex() == p.generation; i-- {
+		p = position{k.Parts[i].Before.Generation, k.Parts[i].Before.Ordinal}
+	}
+	return p
 }
 
 // joinChecksums returns the checksums of the concatenated parts. This is possible only for CRCs.

@@ -137,7 +137,9 @@ func positionAt(n *big.Int) position {
 func (c *call) putImported(b *ompb.BucketInfo, v *ompb.KeyInfo, r *imported) {
 	p := position{c.index, c.tx.Ordinal(c.index)}
 	if r.at != nil {
-		p = *r.at
+		if p = *r.at; FeatureLevel(c.tx) >= AgeLevel {
+			v.WrittenIndex = c.index // it is younger than its position
+		}
 	}
 	v.Generation, v.Ordinal = p.generation, p.ordinal
 	if v.VersionId = cmp.Or(r.id, c.newVersionID(p)); r.id == nullVersion {

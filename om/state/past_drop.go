@@ -84,7 +84,11 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	if c.moved = 0; v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
 		return
 	}
-	v.Generation, v.Ordinal = whole.Generation, whole.Ordinal // it stays the same version
+	p := positionOf(whole) // a copy stays the same version
+	if rm.Erased && FeatureLevel(c.tx) >= AgeLevel {
+		p = positionThen(whole, from-1) // an undo puts it back there
+	}
+	v.Generation, v.Ordinal = p.generation, p.ordinal
 	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
 	table.Past.Delete(c.tx, rm.row())
 	table.Past.Put(c.tx, c.index, rm.row(), v)

@@ -39,7 +39,7 @@ func wasCurrent(v *ompb.KeyInfo, removed position) bool { return currentSince(v)
 // writtenIndex returns the raft index at which the first bytes of a version were written. Neither an append nor
 // becoming current again changes it.
 func writtenIndex(v *ompb.KeyInfo) uint64 {
-	return min(cmp.Or(v.GetWrittenIndex(), present), cmp.Or(v.GetCurrentSince(), present), v.GetGeneration())
+	return cmp.Or(v.GetWrittenIndex(), min(cmp.Or(v.GetCurrentSince(), present), v.GetGeneration()))
 }
 
 // keepAge makes v as old as the version whose place it takes with the same bytes. Otherwise a harmless change, such as
@@ -47,6 +47,13 @@ func writtenIndex(v *ompb.KeyInfo) uint64 {
 func (c *call) keepAge(v, original *ompb.KeyInfo) {
 	if FeatureLevel(c.tx) >= UndoLevel {
 		v.WrittenIndex = writtenIndex(original)
+	}
+}
+
+// holdAge records the age of v before its generation or its CurrentSince changes, from which the age follows otherwise.
+func (c *call) holdAge(v *ompb.KeyInfo) {
+	if FeatureLevel(c.tx) >= AgeLevel {
+		v.WrittenIndex = writtenIndex(v)
 	}
 }
 
@@ -64,6 +71,7 @@ func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }
 // setCurrentSince records in a row that its version is current from this entry on.
 func (c *call) setCurrentSince(rows table.KeyTable, row []byte) {
 	if v := rows.Brief(c.tx, row); v != nil {
+		c.holdAge(v)
 		v.CurrentSince = c.index
 		rows.Change(c.tx, row, v)
 	}

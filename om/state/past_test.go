@@ -349,6 +349,7 @@ func TestPastOfAnAppendedObject(t *testing.T) {
 	m.must(remove("bkt", "k"))
 	for i, at := range points {
 		got := m.must(getAt("bkt", "k", at)).GetKey().Key
+		got.WrittenIndex, want[i].WrittenIndex = writtenIndex(got), writtenIndex(want[i])
 		got.Appends, got.CurrentSince, want[i].Appends, want[i].CurrentSince = nil, 0, nil, 0
 		if !proto.Equal(got, want[i]) {
 			t.Errorf("after %d appends: %v, want %v", i, got, want[i])

@@ -123,6 +123,7 @@ func (c *call) keepTags(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
 		return err
 	}
 	c.addCopy(b, v.Key, r)
+	c.holdAge(v)
 	v.CurrentSince = c.index
 	return nil
 }

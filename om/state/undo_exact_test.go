@@ -153,7 +153,7 @@ func TestUndoOfAReplacedVersion(t *testing.T) {
 	}
 	m.must(expireHistory(m.bucketInfo("bkt").Id, m.index))
 	m.wantKeys("bkt", nil, "k 12", "null 11")
-	m.wantFreed()
+	m.wantFreed(2) // it came and went after the moment
 }
 
 // Taking an undo back leaves what others have done during and after it.

@@ -171,30 +171,39 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 	first, _ := slices.BinarySearchFunc(past, u.from.row(),
 		func(p pastVersion, row []byte) int { return bytes.Compare(p.row(), row) })
 	for _, name := range past[first:] {
-		p := u.read(name)
-		if planned[positionOf(p.version)] || !u.wasErased(p) || u.hides(p.version, cur) {
+		step := u.erasedStep(u.read(name))
+		if step == nil || planned[positionOf(step.Version)] || u.hides(step.Version, cur) {
 			continue
 		}
-		planned[positionOf(p.version)] = true
+		planned[positionOf(step.Version)] = true
 		if len(u.plan.Steps) == u.limit {
-			u.endBefore(p.pastVersion)
+			u.endBefore(name)
 			return
 		}
-		step := u.step(p)
-		step.Restore.Noncurrent = true
 		u.plan.Steps = append(u.plan.Steps, step)
 	}
 }
 
-// wasErased reports whether a version existed at u.at, and has to be put back among those of its key.
-func (u *undoPlanner) wasErased(p pastRow) bool {
+// erasedStep returns the step that puts a version back among those of its key, nil unless it existed at u.at and is
+// missing now.
+func (u *undoPlanner) erasedStep(p pastRow) *ompb.UndoStep {
 	r := u.removal(p)
-	if !r.GetErased() || p.version.Generation > u.existed || p.removed.generation > u.until ||
+	if !r.GetErased() || writtenIndex(p.version) > u.existed || p.removed.generation > u.until ||
 		cmp.Or(u.r.By, r.User) != r.User {
-		return false
+		return nil
 	}
 	v := table.Past.Get(u.c.tx, p.row())
-	return v != nil && u.c.find(u.bucket, p.key, versionName(u.c.withFreeID(u.bucket, v))) == nil
+	if v == nil || positionThen(v, u.existed).generation > u.existed {
+		return nil
+	}
+	step := u.step(p)
+	step.Restore.Noncurrent = true
+	u.cutAppends(step)
+	v = withoutAppends(v, cmp.Or(step.Restore.AtIndex, present))
+	if u.c.find(u.bucket, p.key, versionName(u.c.withFreeID(u.bucket, v))) != nil {
+		return nil
+	}
+	return step
 }
 
 // hides reports whether v is a delete marker that would hide cur, an object that a user has brought back by removing

@@ -44,6 +44,9 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		return err
 	}
 	v := c.toRestore(b, r)
+	if !r.Noncurrent && (r.Delete || v.GetVersionId() != "") {
+		b = c.keepingOlderNull(b, r.Key)
+	}
 	switch {
 	case v == nil && !r.Delete:
 		return ozerr.New(ozerr.HistoryExpired, "the past version no longer exists")
@@ -96,6 +99,20 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	c.putNewest(b, v, old)
 	c.emit(b, notification.CreatedCopy, v)
 	return nil
+}
+
+// keepingOlderNull returns b as if versioning were enabled, if it is suspended and the null version of a key is or has
+// been a noncurrent one. A write would replace that version, although it may belong to the moment of the undo.
+func (c *call) keepingOlderNull(b *ompb.BucketInfo, key string) *ompb.BucketInfo {
+	if b.Versioning != suspended || FeatureLevel(c.tx) < AgeLevel {
+		return b
+	}
+	v := c.find(b, key, nullVersion)
+	if v != nil && !v.DeleteMarker && (!isCurrent(v) || currentSince(v) > positionThen(v, 0).generation) {
+		b = proto.CloneOf(b)
+		b.Versioning = enabled
+	}
+	return b
 }
 
 // restoreAbsence deletes a key that did not exist at the moment of an exact undo.

@@ -5899,7 +5899,7 @@ type KeyInfo struct {
 	Replicated   bool                   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                          // with imported: by replication, and not by an import
 	Appends      *Appends               `protobuf:"bytes,23,opt,name=appends,proto3" json:"appends,omitempty"`                                  // unset: nothing was added to this version
 	CurrentSince uint64                 `protobuf:"varint,220,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`  // raft index at which it became the current version; 0: generation
-	// Raft index at which its bytes were written, if it is older: it comes from a copy onto itself, a rename or an undo.
+	// Raft index at which its first bytes were written; 0: the smaller one of generation and current_since.
 	WrittenIndex  uint64 `protobuf:"varint,470,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
 	Writer        string `protobuf:"bytes,221,opt,name=writer,proto3" json:"writer,omitempty"` // the actor (see Request) that wrote it; "": the owner
 	unknownFields protoimpl.UnknownFields

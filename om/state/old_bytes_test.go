@@ -1,0 +1,150 @@
+package state
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// TestOldBytesSurviveAnyRequests sends random requests on two days. Then all that is young is dropped from the history,
+// and one undo must bring back every version of the first day.
+func TestOldBytesSurviveAnyRequests(t *testing.T) {
+	testenv.WithoutRace(t)
+	for group := range uint64(40) { // the checks of a machine become slow with many buckets
+		t.Run(fmt.Sprint(group), func(t *testing.T) {
+			m := undoMachine(t)
+			for i := range uint64(15) {
+				attackAndUndo(t, m, 15*group+i)
+			}
+		})
+	}
+}
+
+func attackAndUndo(t *testing.T, m *machine, seed uint64) {
+	s := &scribbler{m: m, Rand: rand.New(rand.NewPCG(seed, 31)), bucket: fmt.Sprint("bucket", seed), block: seed*100 + 1}
+	m.must(createBucket("vol", s.bucket, "alice", false))
+	m.put(s.bucket, "k", s.block)
+	s.send("alice", s.IntN(3), "append", "snap", "tag")
+	if s.IntN(4) > 0 {
+		s.send("alice", 1, "enable")
+		s.send("alice", 1+s.IntN(2), "put", "put", "delete", "rename", "import")
+		s.send("alice", s.IntN(2), "suspend")
+	}
+	s.send("alice", s.IntN(2), anyRequest...)
+	m.must(expireHistory(m.bucketInfo(s.bucket).Id, m.index))
+	at, young, old, keys := m.thisState(), m.index+1, s.versions(), m.listAt(s.bucket, "", nil, 0)
+	s.log = append(s.log, "the next day")
+	s.send("mallory", 1+s.IntN(10), anyRequest...)
+	r := &ompb.PlanUndo{Ref: ref(s.bucket), At: at, AcceptIncomplete: true, Exact: s.IntN(2) == 0, ShortLived: true}
+	if s.IntN(2) == 0 {
+		m.thin(s.bucket, young)
+		s.log = append(s.log, "thinning")
+	}
+	if s.IntN(2) == 0 {
+		r.By = "mallory"
+	}
+	complete := !m.plan(r).Incomplete
+	m.undo(r)
+	now := s.versions()
+	for _, v := range old {
+		last := len(v.Blocks) - 1
+		hasBytes := func(k *ompb.KeyInfo) bool {
+			return k.Key == v.Key && len(k.Blocks) > last && idOf(k.Blocks[last]) == idOf(v.Blocks[last])
+		}
+		if !v.DeleteMarker && !slices.ContainsFunc(now, hasBytes) {
+			t.Errorf("seed %d: %s:%d is lost after %q, exact %v, by %q", seed, v.Key, v.Size, s.log, r.Exact, r.By)
+		}
+	}
+	if got := m.listAt(s.bucket, "", nil, 0); r.Exact && r.By == "" && complete && !slices.Equal(got, keys) {
+		t.Errorf("seed %d: the keys are %q, want %q, after %q", seed, got, keys, s.log)
+	}
+}
+
+var anyRequest = []string{
+	"put", "import", "append", "append", "append", "append", "delete", "erase", "erase", "erase", "erase", "copy",
+	"rename", "enable", "suspend", "suspend", "tag", "tag", "snap", "unsnap",
+}
+
+// scribbler sends random requests for two keys of a bucket.
+type scribbler struct {
+	*rand.Rand
+	m      *machine
+	bucket string
+	block  uint64 // the last one; its id is also its size
+	log    []string
+}
+
+func (s *scribbler) versions() (all []*ompb.KeyInfo) {
+	for _, v := range s.m.must(listVersions(&ompb.ListVersions{Ref: ref(s.bucket)})).GetVersions().Versions {
+		all = append(all, s.m.must(getVersion(s.bucket, v.Key, versionName(v))).GetKey().Key)
+	}
+	return all
+}
+
+// send sends requests with some of the names until n have succeeded.
+func (s *scribbler) send(user string, n int, names ...string) {
+	for n > 0 {
+		key, id, size := "k", nullVersion, uint64(0)
+		if all := s.versions(); len(all) > 0 {
+			v := all[s.IntN(len(all))*s.IntN(2)] // mostly the newest
+			key, id, size = v.Key, versionName(v), v.Size
+		}
+		other, next := []string{"k", "n"}[s.IntN(2)], block(s.block+1, s.block+1)
+		copied, imported := copyOf(s.bucket, key, s.bucket, other), commit(s.bucket, key, nil, next)
+		copied.GetCopyKey().SourceVersionId = id
+		imported.GetCommitKey().ModifiedNs, imported.GetCommitKey().VersionId = s.m.now-s.Int64N(20e9), nullVersion
+		requests := map[string]*ompb.Request{
+			"put": commit(s.bucket, key, nil, next), "import": imported, "append": appendAt(s.bucket, key, size, next),
+			"delete": remove(s.bucket, key), "erase": removeVersion(s.bucket, key, id),
+			"copy": copied, "rename": rename(s.bucket, key, other),
+			"enable": setVersions(s.bucket, enabled), "suspend": setVersions(s.bucket, suspended),
+			"tag":  ompb.New(&ompb.SetKeyTags{Ref: ref(s.bucket), Key: key, Tags: map[string]string{"a": "b"}}),
+			"snap": createSnapshot(s.bucket, "s"), "unsnap": deleteSnapshot(s.bucket, "s"),
+		}
+		name := names[s.IntN(len(names))]
+		if s.m.do(by(user, requests[name])).Error == nil {
+			s.log, s.block, n = append(s.log, fmt.Sprintf("%s %s:%d %s", name, key, size, other)), s.block+1, n-1
+		}
+	}
+}
+
+// An old null version becomes current again, gets an append, and is deleted. It keeps its age and its place.
+func TestAppendToAnUncoveredVersion(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "k", 1)
+	m.must(setVersions("bkt", enabled))
+	second := m.put("bkt", "k", 2)
+	m.must(expireHistory(m.bucketInfo("bkt").Id, m.index))
+	at, young := m.thisState(), m.index+1
+	m.must(setVersions("bkt", suspended))
+	m.removed(removeVersion("bkt", "k", second.VersionId))
+	m.must(appendAt("bkt", "k", 1, block(3, 30)))
+	m.removed(removeVersion("bkt", "k", nullVersion))
+	m.thin("bkt", young)
+	m.wantFreed(3)
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true})
+	m.wantKeys("bkt", nil, "k 2")
+	if v := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; v.Size != 1 {
+		t.Error(v)
+	}
+}
+
+// A copy from another store gets an old position if it has an old date. It has not existed at that time.
+func TestBackdatedVersionIsYoung(t *testing.T) {
+	m := undoMachine(t)
+	m.must(setVersions("bkt", enabled))
+	m.put("bkt", "k", 10)
+	at, young := m.thisState(), m.index+1
+	late := copied{id: "3f0c7a0e-6f0e-4d3c-9a53-2f1f4a1b8c77", date: 5, local: 1}
+	m.must(late.request())
+	m.removed(removeVersion("bkt", "k", late.id))
+	if steps := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at}).Steps; len(steps) > 0 {
+		t.Error(steps)
+	}
+	m.thin("bkt", young)
+	m.wantFreed(1)
+}
