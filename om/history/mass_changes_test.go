@@ -9,6 +9,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/mini-ozone/mini-ozone/om/truetime"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -88,5 +89,31 @@ func TestForkExpires(t *testing.T) {
 	r.change(ompb.New(&ompb.UndeleteBucket{Id: deleted[0].Id}))
 	if !exists() {
 		t.Error("it expires again after an undelete")
+	}
+}
+
+// An append and new tags do not make an object too young to count for a slow attack.
+func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
+	r := newRig(t)
+	for i := range leastMassChange {
+		r.change(ompb.New(&ompb.CommitKey{Ref: ref("one"), Key: fmt.Sprint(i), ModifiedNs: time.Now().Add(-2 * settled).UnixNano()}))
+	}
+	r.change(ompb.New(&ompb.CreateSnapshot{Ref: ref("one"), Name: "nightly"}))
+	r.age()
+	for i := range uint64(leastMassChange) {
+		key, block := fmt.Sprint(i), &commonpb.Block{Id: &commonpb.BlockID{Container: 1, Local: i + 1}, BlockLength: 1, Length: 1}
+		r.change(ompb.New(&ompb.SetKeyTags{Ref: ref("one"), Key: key, Tags: map[string]string{"a": "b"}}))
+		r.change(ompb.New(&ompb.CommitKey{Ref: ref("one"), Key: key, Size: 1, WriteOffset: new(uint64), Blocks: []*commonpb.Block{block}}))
+		r.remove("one", key)
+	}
+	r.work()
+	var counted uint64
+	for _, w := range r.watched {
+		for _, a := range w.slow.sums(0) {
+			counted += a.Objects()
+		}
+	}
+	if counted != leastMassChange {
+		t.Errorf("%d objects count", counted)
 	}
 }

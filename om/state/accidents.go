@@ -59,7 +59,7 @@ func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.Accid
 // was written during an accident belongs to a later one, because the undo of this one would not bring it back.
 func addToAccident(list *ompb.AccidentList, r *ompb.Removal, index uint64) {
 	i := slices.IndexFunc(list.Accidents, func(a *ompb.Accident) bool {
-		existed := r.CurrentSince < a.FirstIndex || r.CurrentSince == index // the latter: a noncurrent version
+		existed := r.Since() < a.FirstIndex || r.CurrentSince == index // the latter: a noncurrent version
 		return r.TimeNs-a.LastNs <= int64(accidentPause) && existed && a.User == r.User
 	})
 	var a *ompb.Accident

@@ -81,3 +81,59 @@ func TestLargeAccidentStaysInTheList(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func tag(key string) *ompb.Request {
+	return ompb.New(&ompb.SetKeyTags{Ref: ref("bkt"), Key: key, Tags: map[string]string{"a": "b"}})
+}
+
+// In a bucket with a snapshot, new tags begin a new period of a version. That does not make it a new version, also not
+// in the same second or entry.
+func TestTagsDoNotHideAnAccident(t *testing.T) {
+	for _, perEntry := range []int{1, 2} {
+		m := undoMachine(t)
+		keys := []string{"a", "b", "c", "d"}
+		for i, key := range keys {
+			m.put("bkt", key, uint64(i+1))
+		}
+		m.must(createSnapshot("bkt", "nightly"))
+		m.group = func() int { return perEntry }
+		for i, key := range keys {
+			m.must(tag(key))
+			if m.now -= 1e9; i%2 == 0 {
+				m.put("bkt", key, uint64(i+10))
+			} else {
+				m.must(remove("bkt", key))
+			}
+		}
+		m.group = nil
+		m.undo(undoOf(m.wantAccidents("", "alice deleted 2 objects and overwrote 2 (10 B)")[0]))
+		m.wantKeys("bkt", nil, "a 1", "b 2", "c 3", "d 4")
+	}
+}
+
+func TestTagsDoNotHideCopiesFromAnotherStore(t *testing.T) {
+	m := undoMachine(t)
+	m.must(setVersions("bkt", enabled))
+	m.put("bkt", "first", 10)
+	m.put("bkt", "k", 20)
+	m.must(createSnapshot("bkt", "nightly"))
+	m.must(remove("bkt", "first"))
+	m.must(tag("k"))
+	m.must(copied{date: m.now, local: 1}.request())
+	m.wantAccidents("", "alice deleted 1 object and overwrote 1 (30 B)")
+}
+
+// The deletion of a version makes the next one current. The deletion of that one belongs to the same accident.
+func TestAccidentWithUncoveredVersions(t *testing.T) {
+	m := undoMachine(t)
+	m.must(setVersions("bkt", enabled))
+	versions := []*ompb.KeyInfo{m.put("bkt", "k", 1), m.put("bkt", "k", 2), m.put("bkt", "k", 3)}
+	m.must(expireHistory(m.bucketInfo("bkt").Id, m.index))
+	for _, v := range slices.Backward(versions) {
+		m.must(removeVersion("bkt", "k", v.VersionId))
+	}
+	m.undo(undoOf(m.wantAccidents("", "alice deleted 3 objects (6 B)")[0]))
+	if m.wantKeys("bkt", nil, "k 3"); len(m.versionsOf()) != 3 {
+		t.Error(m.versionsOf())
+	}
+}

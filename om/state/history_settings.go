@@ -46,8 +46,8 @@ const GuardLevel = 4
 // end a schedule of snapshots nor hide their list.
 const StrictLevel = 6
 
-// AgeLevel is the feature level from which no change in place makes a version younger, and an undo replaces no null
-// version that is older than the current one.
+// AgeLevel is the feature level from which no change in place makes a version seem younger, and an undo replaces no
+// null version that has been a noncurrent one.
 const AgeLevel = 7
 
 // Guarded is for how long a past version stays whatever S3 clients do, if it was at least as old.

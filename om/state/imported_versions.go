@@ -134,7 +134,8 @@ func positionAt(n *big.Int) position {
 }
 
 // putImported stores a copied version in its place.
-func (c *call) putImported(b *ompb.BucketInfo, v *ompb.KeyInfo, r *imported) {
+func (c *call) putImported(b *ompb.BucketInfo, v *ompb.KeyInfo, old previous) {
+	r, cur := old.imported, old.cur
 	p := position{c.index, c.tx.Ordinal(c.index)}
 	if r.at != nil {
 		if p = *r.at; FeatureLevel(c.tx) >= AgeLevel {
@@ -148,10 +149,11 @@ func (c *call) putImported(b *ompb.BucketInfo, v *ompb.KeyInfo, r *imported) {
 	c.addReference(referenceOf(b, v), v.Blocks)
 	if r.old != nil {
 		c.removeVersion(b, r.old, v)
+		cur = table.Keys.Head(c.tx, table.ObjectKey(b.Id, v.Key))
 	}
 	c.rememberForeignID(b, v)
 	if r.at == nil {
-		c.storeNewest(b, v, previous{cur: table.Keys.Head(c.tx, table.ObjectKey(b.Id, v.Key))})
+		c.storeNewest(b, v, previous{cur: cur})
 		return
 	}
 	c.storeOlder(b, v)

@@ -151,6 +151,11 @@ func (c *call) becomesPast(b *ompb.BucketInfo, v, next *ompb.KeyInfo, r *ompb.Re
 		r.Size, r.Overwritten = v.Size, overwritten
 		r.Unlisted = v.DeleteMarker || c.req.GetRestoreKeys().GetByAdministrator()
 	}
+	// New tags and the removal of a newer version begin a new period of v, but it is no new version.
+	if first := positionThen(v, 0).generation; first < r.CurrentSince && isCurrent(v) &&
+		c.req.GetRestoreKeys() == nil && FeatureLevel(c.tx) >= AgeLevel {
+		r.Created = first
+	}
 	switch {
 	case pinned(h, r.CurrentSince, c.index):
 		return true
@@ -162,9 +167,9 @@ func (c *call) becomesPast(b *ompb.BucketInfo, v, next *ompb.KeyInfo, r *ompb.Re
 	}
 	// No time names a version that was written in this second. So a key that one user rewrites all the
 	// time leaves one past version a second.
-	rewritten := overwritten && r.CurrentSince >= all.LastIndex && writer(v) == c.actor() &&
+	rewritten := overwritten && r.Since() >= all.LastIndex && writer(v) == c.actor() &&
 		c.req.GetRestoreKeys() == nil
-	return !rewritten && r.CurrentSince < c.index
+	return !rewritten && r.Since() < c.index
 }
 
 // emptyingPause is the longest pause between two of the deletions that empty a bucket.

@@ -68,7 +68,7 @@ func (c *call) putNewest(b *ompb.BucketInfo, k *ompb.KeyInfo, old previous) {
 	c.count(b, k.Key, sizeOf(k))
 	c.setWriter(k)
 	if old.imported != nil {
-		c.putImported(b, k, old.imported)
+		c.putImported(b, k, old)
 		return
 	}
 	c.setPosition(b, k)

@@ -18480,9 +18480,11 @@ type Removal struct {
 	Erased       bool                   `protobuf:"varint,5,opt,name=erased,proto3" json:"erased,omitempty"`                                 // a bucket with versioning lost the version; false: it only became noncurrent
 	Retagged     bool                   `protobuf:"varint,420,opt,name=retagged,proto3" json:"retagged,omitempty"`                           // the object stayed, and only its tags changed; a snapshot keeps the old ones
 	// For the list of accidents, from feature level 4 on:
-	Size          uint64 `protobuf:"varint,470,opt,name=size,proto3" json:"size,omitempty"`
-	Overwritten   bool   `protobuf:"varint,471,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
-	Unlisted      bool   `protobuf:"varint,472,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // a delete marker, or what an administrator has undone
+	Size        uint64 `protobuf:"varint,470,opt,name=size,proto3" json:"size,omitempty"`
+	Overwritten bool   `protobuf:"varint,471,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
+	Unlisted    bool   `protobuf:"varint,472,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // a delete marker, or what an administrator has undone
+	// From feature level 7 on: the first generation of a version that was current, if that is before current_since.
+	Created       uint64 `protobuf:"varint,473,opt,name=created,proto3" json:"created,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18578,6 +18580,13 @@ func (x *Removal) GetUnlisted() bool {
 		return x.Unlisted
 	}
 	return false
+}
+
+func (x *Removal) GetCreated() uint64 {
+	if x != nil {
+		return x.Created
+	}
+	return 0
 }
 
 // BeforeAppend is what an object was before a part was appended to it.
@@ -20497,7 +20506,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x12expiring_snapshots\x18\xa5\x03 \x01(\rR\x11expiringSnapshots\x12\"\n" +
 	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndexB\f\n" +
 	"\n" +
-	"_window_ns\"\xf7\x01\n" +
+	"_window_ns\"\x92\x02\n" +
 	"\aRemoval\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x12\n" +
@@ -20507,7 +20516,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bretagged\x18\xa4\x03 \x01(\bR\bretagged\x12\x13\n" +
 	"\x04size\x18\xd6\x03 \x01(\x04R\x04size\x12!\n" +
 	"\voverwritten\x18\xd7\x03 \x01(\bR\voverwritten\x12\x1b\n" +
-	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\"\xc5\x01\n" +
+	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\x12\x19\n" +
+	"\acreated\x18\xd9\x03 \x01(\x04R\acreated\"\xc5\x01\n" +
 	"\fBeforeAppend\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
