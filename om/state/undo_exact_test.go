@@ -417,3 +417,63 @@ func TestAppendsOfAUserWithALongName(t *testing.T) {
 	m.wants(with(parts, maxChecksums), ozerr.InvalidArgument)
 	m.must(rename("bkt", "k", "renamed"))
 }
+
+// Each case begins with a key of size 1. The undo of mallory's changes is repeated, taken back, and done again.
+func TestExactUndoOfOneUserAmongOthers(t *testing.T) {
+	puts := func(user, key string, n uint64) *ompb.Request { return by(user, commit("bkt", key, nil, block(n, n))) }
+	for name, c := range map[string]struct {
+		owner    string
+		requests []*ompb.Request
+		want     []string
+	}{
+		"overwrites": {"bob", []*ompb.Request{puts("mallory", "k", 2)}, []string{"k 1"}},
+		"deletes":    {"bob", []*ompb.Request{by("mallory", remove("bkt", "k"))}, []string{"k 1"}},
+		"renames":    {"bob", []*ompb.Request{by("mallory", rename("bkt", "k", "n"))}, []string{"k 1"}},
+		"creates what bob has deleted": {"bob", []*ompb.Request{
+			by("bob", remove("bkt", "k")), puts("mallory", "k", 2), puts("mallory", "k", 3)}, nil},
+		"appends to what bob has renamed": {"bob", []*ompb.Request{
+			by("bob", rename("bkt", "k", "n")), by("mallory", appendAt("bkt", "k", 0, block(2, 2)))}, []string{"n 1"}},
+		"tags before bob appends": {"mallory", []*ompb.Request{
+			by("mallory", tag("k")), by("bob", appendAt("bkt", "k", 1, block(2, 20)))}, []string{"k 21"}},
+		"tags, and overwrites what bob has appended": {"bob", []*ompb.Request{
+			by("mallory", tag("k")), by("bob", appendAt("bkt", "k", 1, block(2, 20))), puts("mallory", "k", 3)}, []string{"k 21"}},
+		"overwrites what bob has tagged": {"mallory", []*ompb.Request{by("bob", tag("k")), puts("mallory", "k", 2)}, []string{"k 1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := undoMachine(t)
+			m.must(puts(c.owner, "k", 1))
+			m.must(createSnapshot("bkt", "nightly"))
+			r := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState(), By: "mallory", Exact: true}
+			for _, req := range c.requests {
+				m.must(req)
+			}
+			undo := func(r *ompb.PlanUndo) {
+				req := by("root", restoreKeys(r.Ref, m.plan(r).Steps))
+				req.GetRestoreKeys().ByAdministrator = true
+				m.must(req)
+			}
+			attacked := m.listAt("bkt", "", nil, 0)
+			for range 3 {
+				before := atIndex(m.index)
+				undo(r)
+				m.wantKeys("bkt", nil, c.want...)
+				if steps := m.plan(r).Steps; len(steps) > 0 {
+					t.Fatalf("a repetition has the steps %v", steps)
+				}
+				undo(&ompb.PlanUndo{Ref: r.Ref, At: before, Until: atIndex(m.index), By: "root", Exact: true})
+				m.wantKeys("bkt", nil, attacked...)
+			}
+		})
+	}
+}
+
+// A user's old object is not his new work because others have hidden and uncovered it.
+func TestExactUndoKeepsWhatOthersHaveUncovered(t *testing.T) {
+	m := undoMachine(t)
+	m.must(setVersions("bkt", enabled))
+	m.must(by("mallory", commit("bkt", "k", nil, block(1, 1))))
+	at := m.thisState()
+	m.must(by("bob", removeVersion("bkt", "k", m.removed(by("bob", remove("bkt", "k"))).VersionId)))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+	m.wantKeys("bkt", nil, "k 1")
+}

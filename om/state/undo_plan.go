@@ -226,11 +226,17 @@ func (u *undoPlanner) currentStep(key string, past []pastVersion, cur *ompb.KeyI
 	if u.firstChange(first, cur) > u.until || (u.r.Exact && changedLater) {
 		return nil
 	}
-	if removed {
+	existed, origin := removed && currentSince(first.version) <= u.at, cur
+	if u.r.By != "" {
+		var anew bool
+		past, origin = u.withoutUndos(past, cur)
+		step, anew = u.usersStep(past, origin)
+		existed = existed && !anew
+	} else if removed {
 		step = u.pastStep(past, first, cur)
 	}
 	if step == nil && u.r.Exact && cur != nil {
-		step = u.exactStep(cur, removed && currentSince(first.version) <= u.at)
+		step = u.exactStep(cur, origin, existed)
 	}
 	switch {
 	case step == nil:
@@ -266,8 +272,6 @@ func (u *undoPlanner) firstChange(first pastRow, cur *ompb.KeyInfo) uint64 {
 func (u *undoPlanner) pastStep(past []pastVersion, first pastRow, cur *ompb.KeyInfo) *ompb.UndoStep {
 	existed := currentSince(first.version) <= u.existed
 	switch {
-	case u.r.By != "":
-		return u.usersStep(past, cur)
 	case u.refill && cur != nil:
 		sameContent := func(p pastVersion) bool { return u.read(p).version.Etag == cur.Etag }
 		if u.source != u.bucket && !sameContent(first.pastVersion) && !sameContent(past[len(past)-1]) {
@@ -297,12 +301,13 @@ func (u *undoPlanner) pastStep(past []pastVersion, first pastRow, cur *ompb.KeyI
 
 // exactStep returns the step of an exact undo for a key that gets back no past version: it is deleted if it was
 // created after the moment, and loses what was appended otherwise. existed says that it had another version then.
-func (u *undoPlanner) exactStep(cur *ompb.KeyInfo, existed bool) *ompb.UndoStep {
+// origin is cur, or the version of which an undo has made it a copy.
+func (u *undoPlanner) exactStep(cur, origin *ompb.KeyInfo, existed bool) *ompb.UndoStep {
 	step := &ompb.UndoStep{
 		Restore: &ompb.KeyToRestore{Key: cur.Key}, Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: writer(cur),
 	}
 	switch {
-	case currentSince(cur) <= u.at, existed, cmp.Or(u.r.By, writer(cur)) != writer(cur):
+	case currentSince(origin) <= u.at, existed, cmp.Or(u.r.By, writer(origin)) != writer(origin):
 	case !u.deletes: // the key may have had a version that is gone
 		return nil
 	case u.plan.Incomplete && writtenIndex(cur) <= u.at: // it was only renamed or copied, and the original may be gone
@@ -340,33 +345,62 @@ func (u *undoPlanner) isRestored(r *ompb.KeyToRestore) bool {
 	return sameData(u.c.find(u.bucket, r.Key, ""), u.c.toRestore(u.bucket, r))
 }
 
-// usersStep returns the step for the version that u.r.By found before the last changes of a key, nil if
-// another user has deleted or overwritten the key since.
-func (u *undoPlanner) usersStep(past []pastVersion, cur *ompb.KeyInfo) *ompb.UndoStep {
-	var found pastRow
-	created := true // the key was missing before the version that was found
-	for _, name := range slices.Backward(past) {
-		p, next := u.read(name), cmp.Or(found.version, cur)
+// withoutUndos leaves out the last undos of a key as far as they have been taken back. It returns the past and the
+// current version from before them.
+func (u *undoPlanner) withoutUndos(past []pastVersion, cur *ompb.KeyInfo) ([]pastVersion, *ompb.KeyInfo) {
+	n, origin := len(past), cur
+	for i, name := range slices.Backward(past) {
+		p := u.read(name)
 		if !wasCurrent(p.version, p.removed) {
 			continue
 		}
-		gap := next != nil && currentSince(next) > p.removed.generation
-		if u.removal(p).GetUser() != u.r.By || (gap && writer(next) != u.r.By && !u.isUsersWork(next, p.version)) {
-			created = gap
+		r := u.removal(p)
+		if !r.GetUnlisted() || r.User == u.r.By {
 			break
 		}
-		found = p
+		if sameObject(p.version, cur) {
+			n, origin = i, p.version
+		} else if cur == nil && writer(p.version) == r.User { // one undo has brought it back, and another deleted it
+			n = i
+		}
+	}
+	return past[:n], origin
+}
+
+// usersStep returns the step for the version that u.r.By found before the last changes of a key, nil if another user
+// has deleted or overwritten the key since. anew says that the key was written again after another user's deletion.
+func (u *undoPlanner) usersStep(past []pastVersion, cur *ompb.KeyInfo) (step *ompb.UndoStep, anew bool) {
+	var found pastRow
+	next, created := cur, true // created: the key was missing before next
+	for _, name := range slices.Backward(past) {
+		p := u.read(name)
+		if !wasCurrent(p.version, p.removed) {
+			continue
+		}
+		r, gap := u.removal(p), next != nil && currentSince(next) > p.removed.generation
+		if r.GetRetagged() && next != nil && !gap && writtenIndex(next) == writtenIndex(p.version) { // the same version
+			if next = p.version; r.User == u.r.By && sameObject(found.version, next) {
+				found = p // it has the old tags
+			}
+			continue
+		}
+		if r.GetUser() != u.r.By || (gap && writer(next) != u.r.By && !u.isUsersWork(next, p.version)) {
+			created = gap
+			anew = gap && !r.GetOverwritten() && !r.GetRetagged() && next.CreatedNs != p.version.CreatedNs
+			break
+		}
+		found, next = p, p.version
 	}
 	if found.version == nil || found.removed.generation > u.until {
-		return nil
+		return nil, anew
 	}
-	step := u.step(found)
-	if own := created && currentSince(found.version) > u.at && writer(found.version) == u.r.By; !own {
+	step = u.step(found)
+	if own := created && currentSince(next) > u.at && writer(next) == u.r.By; !own {
 		u.cutAppends(step)
 	} else if cur != nil || u.r.Exact {
-		return nil
+		return nil, anew
 	}
-	return step
+	return step, false
 }
 
 // isUsersWork reports whether cur is a past version that u.r.By has written, and that an earlier undo has brought back.
