@@ -52,7 +52,9 @@ func (t *Tokens) Renew(ctx context.Context) error {
 	newest := len(rows) - 1
 	created := time.Unix(0, rows[newest].CreatedNs)
 	use, until := newest, created.Add(rotation)
-	if settled := created.Add(tokenKeySettle); newest > 0 && now.Before(settled) {
+	// After a long stop, the older key may not outlive a token. Datanodes go by the date, even if om doubts it.
+	lasts := newest > 0 && rows[newest-1].ExpiresNs > now.Add(t.keys.cfg.Expiry-blocktoken.Skew).UnixNano()
+	if settled := created.Add(tokenKeySettle); lasts && now.Before(settled) {
 		use, until = newest-1, settled
 	}
 	t.signer.Store(&signer{blocktoken.NewMinter(keys[use]), until})
