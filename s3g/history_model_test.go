@@ -216,14 +216,14 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 	s, key, mode := pick(m, b.snapshots), pick(m, []string{"b", "dir/c", "dir/d"}), pick(m, []string{"", "&exact"})
 	m.send("POST /"+b.name+"?ozone-undo="+s.name+"&prefix="+key+"&by="+m.suspect+mode, "")
 	now, exists := b.now[key]
-	_, existed := s.state[key]
+	log := b.changes[key]
 	switch found := m.foundBySuspect(b, key, s.step); {
 	case found != nil:
 		if o := m.withoutSuspectsAppends(*found, s.step); o.content != now.content {
 			m.set(b, key, &o)
 		}
 	case mode == "" || !exists:
-	case !existed && b.changes[key][len(b.changes[key])-1].user == m.suspect:
+	case len(log) > 0 && log[len(log)-1].step > s.step && log[len(log)-1].user == m.suspect: // who found the key missing
 		if !s.purged {
 			m.set(b, key, nil)
 		}
