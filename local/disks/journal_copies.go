@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -345,16 +347,22 @@ func (s *Set) findDeleted(ctx context.Context) {
 	if s.journal.listed == s.journal.last || !s.durable() {
 		return
 	}
-	s.journal.listed = s.journal.last
+	var again atomic.Bool
 	names := s.journal.names()
 	s.onCopies(ctx, true, func(d *Disk) error {
 		err := d.checkFiles(names)
-		if !errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+			again.Store(true) // that says nothing about the disk
+			return nil
+		} else if !errors.Is(err, fs.ErrNotExist) {
 			return d.wrote(err)
 		}
 		s.o.Log.Warn().Err(err).Str("folder", d.Path).Msg("files of the metadata were deleted, and are written again")
 		return err
 	})
+	if !again.Load() {
+		s.journal.listed = s.journal.last
+	}
 	if !s.durable() {
 		_ = s.settle(ctx, nil) // tend tries again, and keeps the error
 	}

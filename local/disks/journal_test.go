@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -368,4 +369,20 @@ func TestDeletedCopyIsNoticedAfterAWrite(t *testing.T) {
 			s.starts()
 		})
 	}
+}
+
+// The limit is that of the whole process, so this test does not run in parallel.
+func TestLackOfDescriptorsIsNoFaultOfTheDisks(t *testing.T) {
+	s := emptyShelf(t, 3)
+	s.starts()
+	s.append(2, 10)
+	s.must(os.RemoveAll(s.path(1, journalDir)))
+	var limit syscall.Rlimit
+	s.must(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	s.must(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}))
+	s.set.findDeleted(t.Context())
+	s.must(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
+	s.want("+++")
+	s.set.findDeleted(t.Context()) // it looks again without a new entry
+	s.read(s.path(1, journalDir, logName(1)))
 }
