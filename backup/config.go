@@ -19,7 +19,7 @@ type Config struct {
 	Password string        `conf:"mini.backup.password"`
 	Interval time.Duration `conf:"mini.backup.interval"`
 	Keep     time.Duration `conf:"mini.backup.keep"`
-	// KeepIsDefault lets the value that the backup was last written with take the place of Keep.
+	// KeepIsDefault lets a longer value that the backup was last written with take the place of Keep.
 	KeepIsDefault bool
 	// Address is where the blocks of the backup are served during a restore.
 	Address string `conf:"mini.backup.address"`

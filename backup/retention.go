@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -64,27 +63,17 @@ func (w *Writer) lockUntil() time.Time {
 	return time.Now().Add(2 * w.keep)
 }
 
-// checkBucket fails if the bucket has been emptied. If it has only a copy of the files whose locks the catalog knows,
-// the locks are forgotten, and renewed for a new base.
-func (w *Writer) checkBucket(ctx context.Context) error {
-	if w.at.OnDisk() {
-		return nil
-	}
-	versions, err := w.at.KeyVersions(ctx, w.last.Name())
-	if err != nil || !w.locks || len(versions) == 0 {
+// forgetForeignLocks forgets the locks of the packs if the bucket has only copies of them.
+func (w *Writer) forgetForeignLocks(ctx context.Context) error {
+	versions, err := w.at.KeyVersions(ctx)
+	if err != nil || slices.Contains(versions, w.keyVersion) {
 		return err
-	}
-	if slices.Contains(versions, w.keyVersion) {
-		return nil
 	}
 	for _, p := range w.catalog.packs {
 		p.LockedUntilNs = 0
 	}
-	w.keyVersion = versions[0]
-	w.locked.Store(false)
-	if w.header.Index > 0 { // the round may be about to continue a chain
-		w.header = ombackup.Header{}
-		return fmt.Errorf("%s %w", w.at, place.ErrSwapped)
+	if len(versions) > 0 {
+		w.keyVersion = versions[0]
 	}
 	return nil
 }
@@ -93,6 +82,9 @@ func (w *Writer) checkBucket(ctx context.Context) error {
 func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 	if !w.locks {
 		return nil
+	}
+	if err := w.forgetForeignLocks(ctx); err != nil {
+		return err
 	}
 	until := w.lockUntil()
 	g, ctx := errgroup.WithContext(ctx)

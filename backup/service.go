@@ -108,7 +108,9 @@ func (s *Service) step(ctx context.Context) error {
 	}
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
-		s.checked = nil
+		if s.checked = nil; errors.Is(err, place.ErrDamaged) {
+			s.noteDamage()
+		}
 	}
 	if err != nil {
 		if !errors.Is(s.checked, place.ErrDamaged) {
@@ -132,11 +134,19 @@ func (s *Service) check(ctx context.Context, w *Writer) error {
 	}
 	if len(c.Damage) == 0 {
 		s.note(func() { s.verified, s.oldest = w.verified, cmp.Or(c.Oldest, s.oldest) })
+		if c.Shared {
+			return errors.New("a clone of this store adds points to the same backup, and a restore may return its " +
+				"state: stop it, or give it a place of its own")
+		}
 		return nil
 	}
-	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
+	s.noteDamage()
 	return fmt.Errorf(`%w; new points do without such files (%d), and "ozone backup verify" says which older ones `+
 		"are incomplete", c.Damage[0], len(c.Damage))
+}
+
+func (s *Service) noteDamage() {
+	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
 }
 
 func (s *Service) open(ctx context.Context) (*Writer, error) {

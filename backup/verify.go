@@ -29,6 +29,7 @@ type Checked struct {
 	Damage     []error   // of the newest point; the next round replaces what is damaged
 	MendedKeys []string  // key files that were damaged, and have been written again
 	Pruned     int       // files
+	Shared     bool      // since the last check, another writer has continued a chain of its own
 	Oldest     time.Time // of the points that remain
 }
 
@@ -62,6 +63,7 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	if err != nil {
 		return c, err
 	}
+	c.Shared = w.isShared(points)
 	if newest == nil || newest.Name() != w.last.Name() { // it is damaged, or somebody has run "ozone backup run"
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == w.last.Name() })
 		if newest, err = nil, fmt.Errorf("%s/%s is %w", w.at, w.last.Name(), place.ErrDamaged); own >= 0 {
@@ -100,6 +102,21 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		}
 	}
 	return c, err
+}
+
+// strayPoints is how many points a gateway may add after it has lost the lease.
+const strayPoints = 2
+
+// isShared looks for new points of others. Bases do not count, because "ozone backup run" makes them.
+func (w *Writer) isShared(points []Point) bool {
+	before := w.foreign
+	for _, p := range points {
+		if !w.chains[p.chain] && !p.IsBase() && p.Time.After(w.watched) && p.Time.Before(w.checked) {
+			w.foreign++
+		}
+	}
+	w.watched = w.checked
+	return w.foreign > max(before, strayPoints)
 }
 
 func sortedErrors(byName map[string]error) (all []error) {

@@ -71,6 +71,9 @@ type Writer struct {
 	excess     int64           // bytes by which the changes in the chain exceed half of its base
 	verified   time.Time       // when the last check has succeeded
 	checked    time.Time       // when it began, with whatever result
+	watched    time.Time       // up to when Check has looked for the points of others
+	foreign    int             // how many it has found
+	chains     map[chain]bool  // that this Writer has begun
 	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
 	sent, needed atomic.Uint64
@@ -88,7 +91,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 // NewWriter reads what a backup already has.
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
-	w.catalog = NewCatalog(nil)
+	w.catalog, w.chains, w.watched = NewCatalog(nil), map[chain]bool{}, time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
@@ -127,7 +130,7 @@ func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 		w.verified = time.Unix(0, base.VerifiedNs)
 	}
 	if cfg.KeepIsDefault {
-		w.keep = cmp.Or(time.Duration(base.KeepNs), w.keep)
+		w.keep = max(time.Duration(base.KeepNs), w.keep)
 	}
 }
 
@@ -220,7 +223,7 @@ func (w *Writer) withChanges(ctx context.Context,
 		return err
 	}
 	defer stream.Close()
-	if err := w.checkBucket(ctx); err != nil {
+	if err := w.at.CheckSameBucket(ctx); err != nil {
 		return err
 	}
 	in := bufio.NewReader(stream)
@@ -263,17 +266,17 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
 		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, r.SecretKey
 		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
-		file.KeepNs, file.KeyVersion = int64(w.keep), w.keyVersion
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
 		}
+		file.KeepNs, file.KeyVersion = int64(w.keep), w.keyVersion
 	}
 	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
 	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
 		return err
 	}
 	w.last, w.header, w.catalog, w.excess, w.unsaved, w.lost = point, h, catalog, excess, 0, lost
-	w.damaged = false
+	w.damaged, w.chains[point.chain] = false, true
 	w.locked.Store(w.locks)
 	w.removeProgress(ctx)
 	return nil

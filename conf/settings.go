@@ -90,7 +90,7 @@ var keys = []Key{
 		Doc: "How often the backup gets a new point, if the store has changed."},
 	{Name: "mini.backup.keep", Kind: KindDuration, Default: "30d", Min: "1m", Max: "3650d",
 		Doc: "How long the points of the backup are kept. Object lock protects its files for twice as long. " +
-			"If it is not set, an existing backup keeps the value that it was last written with."},
+			"If it is not set, an existing backup keeps a longer value that it was last written with."},
 	{Name: "mini.backup.password", Kind: KindString, Default: "", Env: "OZONE_BACKUP_PASSWORD", Secret: true,
 		Doc: "The password of the backup. Nothing can be restored without it."},
 	{Name: "mini.backup.to", Kind: KindString, Default: "", Env: "OZONE_BACKUP_TO", Secret: true,

@@ -2,6 +2,7 @@ package place
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -21,13 +22,17 @@ import (
 // requestTimeout limits a request with its repetitions. It lets a pack pass at 25 kB/s.
 const requestTimeout = 20 * time.Minute
 
+// pageTimeout limits the wait for one page of a listing.
+const pageTimeout = 2 * time.Minute
+
 // s3Bucket is a backup below a prefix of a bucket.
 type s3Bucket struct {
 	s3             *minio.Client
 	bucket, prefix string // the prefix is "" or ends with a slash
 	attacked       time.Time
 	transport      http.RoundTripper
-	isMinIO        atomic.Bool // known after the first response
+	isMinIO        atomic.Bool             // known after the first response
+	lastPut        atomic.Pointer[version] // apart from temporary files; only its name and id are known
 }
 
 // RoundTrip sends a request, and recognizes MinIO. Proxies often replace the name of the server, but not its id of the
@@ -81,7 +86,10 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 	if !lockUntil.IsZero() {
 		o.Mode, o.RetainUntilDate = minio.Compliance, lockUntil
 	}
-	_, err := b.s3.PutObject(ctx, b.bucket, b.prefix+name, bytes.NewReader(data), int64(len(data)), o)
+	stored, err := b.s3.PutObject(ctx, b.bucket, b.prefix+name, bytes.NewReader(data), int64(len(data)), o)
+	if err == nil && !strings.HasPrefix(name, Temporary) {
+		b.lastPut.Store(&version{name: name, id: stored.VersionID})
+	}
 	return err
 }
 
@@ -113,15 +121,20 @@ func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64
 // versions visits the versions and delete markers with a prefix. A store without versioning has one version of each
 // key, whose id is "".
 func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name string, v minio.ObjectInfo)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(pageTimeout, func() { cancel(errors.New("the bucket does not answer")) })
+	defer stalled.Stop()
 	list := func(withVersions bool) error {
 		o := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true, WithVersions: withVersions}
 		for v := range b.s3.ListObjectsIter(ctx, b.bucket, o) {
 			if v.Err != nil {
-				return v.Err
+				return cmp.Or(context.Cause(ctx), v.Err)
 			}
+			stalled.Reset(pageTimeout)
 			visit(strings.TrimPrefix(v.Key, b.prefix), v)
 		}
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
 	err := list(true)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {

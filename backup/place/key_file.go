@@ -33,7 +33,7 @@ const (
 
 // ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or the file that
 // was written last.
-var ErrSwapped = errors.New("does not have the same files as before: was it emptied, or its disk swapped?")
+var ErrSwapped = errors.New("does not have the same files as before: was it emptied or put back, or its disk swapped?")
 
 func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
@@ -184,19 +184,37 @@ func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 	return errors.Join(p.Lock(ctx, keyFile, until), p.Lock(ctx, keyCopy, until))
 }
 
-// KeyVersions returns the ids of the versions of the key files in a bucket, the oldest first. A copy of the backup has
-// other ones. If the bucket has been emptied, it fails with ErrSwapped.
-func (p *Place) KeyVersions(ctx context.Context, witness string) (ids []string, err error) {
-	versions, err := p.stored(ctx, keyFile)
-	if err == nil && len(versions) == 0 {
-		if _, err = p.MendKey(ctx, witness); errors.Is(err, ErrNotThere) {
-			return nil, fmt.Errorf("%s %w", p, ErrSwapped)
-		} else if err == nil {
+// CheckSameBucket fails with ErrSwapped if a bucket lacks the version that was last written to it. Then it has been
+// emptied, or put back to a snapshot, or the address leads to a copy.
+func (p *Place) CheckSameBucket(ctx context.Context) error {
+	b, _ := p.files.(*s3Bucket)
+	if b == nil || b.lastPut.Load() == nil {
+		return nil
+	}
+	last := b.lastPut.Load()
+	versions, err := p.versions(ctx, last.name)
+	if err == nil && !slices.ContainsFunc(versions, func(v version) bool { return last.id == "" || v.id == last.id }) {
+		return fmt.Errorf("%s is %w, so %s %w", last.name, ErrDamaged, p, ErrSwapped)
+	}
+	return p.explain("list", last.name, err)
+}
+
+// KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy
+// of the backup has other ones. Files from before the bucket had versions have no id, so then it adds a version.
+func (p *Place) KeyVersions(ctx context.Context) (ids []string, err error) {
+	for attempt := 0; attempt < 2 && ids == nil && err == nil; attempt++ {
+		var versions []version
+		if attempt > 0 {
+			err = p.writeKey(ctx, keyCopy)
+		}
+		if err == nil {
 			versions, err = p.stored(ctx, keyFile)
 		}
-	}
-	for _, v := range slices.Backward(versions) {
-		ids = append(ids, v.id)
+		for _, v := range slices.Backward(versions) {
+			if v.id != "" && v.id != "null" {
+				ids = append(ids, v.id)
+			}
+		}
 	}
 	return ids, p.explain("list", keyFile, err)
 }

@@ -2,7 +2,9 @@ package sim
 
 import (
 	"errors"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,10 +14,17 @@ import (
 )
 
 // TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written
-// after the snapshot, and must not take new blocks for those.
+// after the snapshot, and must not take new blocks for those. The store is a restored one, whose ids are unusual.
 func TestBackupAfterARollback(t *testing.T) {
-	withBackup(t, false, nil, func(c *cluster, v *vault) {
-		want := objects{"old": c.store("old", 100)}
+	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		want := objects{"first": original.store("first", 100)}
+		original.awaitBackup(2 * time.Minute)
+		original.close()
+		at, points := v.points()
+		c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, false)
+		c.awaitRestore(5 * time.Minute)
+		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		want["old"] = c.store("old", 100)
 		c.stop("s3g1", "om1", "dn1")
 		dir, disk := c.copyOf(c.dirs["om1"]), c.disks["dn1"]
 		c.disks["dn1"] = disk.afterPowerLoss(1)
@@ -96,4 +105,57 @@ func TestBackupRemembersHowLongItKeepsPoints(t *testing.T) {
 			t.Errorf("%s is gone", before[0].Name())
 		}
 	})
+}
+
+// TestBucketIsPutBack removes the newest files from the bucket, as its return to a snapshot does.
+func TestBucketIsPutBack(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // for the first check
+		snapshot := v.files("")
+		want := objects{"a": c.store("a", 2<<20)}
+		c.awaitBackup(2 * time.Minute)
+		for name := range v.files("") {
+			if snapshot[name] == 0 {
+				v.must(v.thief.RemoveObject(v.ctx(), "vault", name, minio.RemoveObjectOptions{}))
+			}
+		}
+		want["b"] = c.store("b", 100)
+		c.awaitBackup(4 * time.Minute)
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
+}
+
+func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
+	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
+		c.stop("s3g1", "om1", "dn1")
+		clone := newSite(c.t, 1, 1<<30)
+		clone.backup, clone.dirs["om1"], clone.disks["dn1"] = c.backup, clone.copyOf(c.dirs["om1"]), c.disks["dn1"].afterPowerLoss(1)
+		c.startSite()
+		clone.startSite()
+		for range 5 {
+			clone.store("a", 100)
+			clone.awaitBackup(3 * time.Minute)
+		}
+		c.awaitProblem(20*time.Minute, "a clone of this store")
+	})
+}
+
+// stalling is a link on which the first response to a listing never comes.
+type stalling struct {
+	http.RoundTripper
+	stalled atomic.Bool
+}
+
+func (s *stalling) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Query().Has("versions") && !s.stalled.Swap(true) {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	return s.RoundTripper.RoundTrip(r)
+}
+
+func TestStalledListingIsRepeated(t *testing.T) {
+	change := func(cfg *backup.Config) { cfg.Transport = &stalling{RoundTripper: cfg.Transport} }
+	withBackup(t, false, change, func(c *cluster, _ *vault) { c.awaitBackup(5 * time.Minute) })
 }

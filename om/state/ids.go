@@ -42,23 +42,18 @@ func (c *call) skipIDs(r *ompb.SkipIDs) (*ompb.Response, error) {
 // raiseIDs makes all ids that are reserved later at least to.
 func (c *call) raiseIDs(to uint64) {
 	for _, kind := range reservedIDs() {
-		c.raiseID(kind, to)
+		next := c.nextIDs(kind, 0)
+		c.nextIDs(kind, max(next, to)-next)
 	}
-}
-
-func (c *call) raiseID(kind string, to uint64) {
-	next := c.nextIDs(kind, 0)
-	c.nextIDs(kind, max(next, to)-next)
 }
 
 func (c *call) reserveIDs(r *ompb.ReserveIDs) (*ompb.Response, error) {
 	if !slices.Contains(reservedIDs(), r.Kind) {
 		return nil, ozerr.New(ozerr.InvalidArgument, "unknown kind of ids %q", r.Kind)
 	}
-	if r.Count == 0 || r.Count > 1<<32 {
+	if r.Count == 0 || r.Count > 1<<32 || r.Skip > 1<<48 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "cannot reserve %d ids", r.Count)
 	}
-	c.raiseID(r.Kind, r.AtLeast)
-	from := c.nextIDs(r.Kind, r.Count)
+	from := c.nextIDs(r.Kind, r.Skip+r.Count) + r.Skip
 	return &ompb.Response{Result: &ompb.Response_Ids{Ids: &ompb.IDRange{First: from, End: from + r.Count}}}, nil
 }

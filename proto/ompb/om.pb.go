@@ -13107,7 +13107,7 @@ type ReserveIDs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // "block", "container", "order"
 	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	AtLeast       uint64                 `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"` // lower ids are skipped
+	Skip          uint64                 `protobuf:"varint,3,opt,name=skip,proto3" json:"skip,omitempty"` // so many ids before these are left out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13156,9 +13156,9 @@ func (x *ReserveIDs) GetCount() uint64 {
 	return 0
 }
 
-func (x *ReserveIDs) GetAtLeast() uint64 {
+func (x *ReserveIDs) GetSkip() uint64 {
 	if x != nil {
-		return x.AtLeast
+		return x.Skip
 	}
 	return 0
 }
@@ -20034,12 +20034,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x11without_datanodes\x18\x01 \x01(\bR\x10withoutDatanodes\"<\n" +
 	"\bAdoption\x12\x18\n" +
 	"\aadopted\x18\x01 \x03(\tR\aadopted\x12\x16\n" +
-	"\x06absent\x18\x02 \x03(\tR\x06absent\"W\n" +
+	"\x06absent\x18\x02 \x03(\tR\x06absent\"P\n" +
 	"\n" +
 	"ReserveIDs\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x1f\n" +
-	"\bat_least\x18\x03 \x01(\x04B\x04\x88\xb5\x18\aR\aatLeast\"1\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x18\n" +
+	"\x04skip\x18\x03 \x01(\x04B\x04\x88\xb5\x18\aR\x04skip\"1\n" +
 	"\aIDRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\"\x19\n" +
