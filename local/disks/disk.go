@@ -40,7 +40,9 @@ type Disk struct {
 	root *os.Root // so that nothing is written below the mount point after an unmount
 	lock *dirlock.Lock
 
-	log *os.File // the end of the journal; only operations use it
+	// Only operations use these.
+	log         *os.File // the end of the journal
+	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
 
 	watching atomic.Bool
 	full     atomic.Bool // for tests: store finds no room

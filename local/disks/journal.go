@@ -118,6 +118,7 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 // appendLog is an operation that writes a record to a log file, which it creates for the first record.
 func (d *Disk) appendLog(name string, record []byte, offset int) (err error) {
 	if offset == 0 {
+		d.noteReplacedLog()
 		d.closeLog()
 		return d.store(name, padded(record))
 	}

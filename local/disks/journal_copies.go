@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -337,8 +338,8 @@ func (s *Set) keepCopies(ctx context.Context) {
 	}
 }
 
-// findDeleted completes the copies from which another program has deleted files. Append does not notice that, because
-// its file stays open. Without a new entry, findDeleted uses no disk.
+// findDeleted completes the copies in which another program has deleted or replaced files. Append does not notice
+// that, because its file stays open. Without a new entry, findDeleted uses no disk.
 func (s *Set) findDeleted(ctx context.Context) {
 	if s.writing.LockContext(ctx) != nil {
 		return
@@ -357,7 +358,8 @@ func (s *Set) findDeleted(ctx context.Context) {
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return d.wrote(err)
 		}
-		s.o.Log.Warn().Err(err).Str("folder", d.Path).Msg("files of the metadata were deleted, and are written again")
+		s.o.Log.Warn().Err(err).Str("folder", d.Path).
+			Msg("files of the metadata were deleted or replaced, and are written again")
 		return err
 	})
 	if !again.Load() {
@@ -368,9 +370,13 @@ func (s *Set) findDeleted(ctx context.Context) {
 	}
 }
 
-// checkFiles is an operation that returns fs.ErrNotExist if a copy lacks one of the files. It is much cheaper than
-// listJournal.
+// checkFiles is an operation that returns fs.ErrNotExist if a copy lacks one of the files, or if records have gone to
+// a file that was replaced. It is much cheaper than listJournal.
 func (d *Disk) checkFiles(names []string) error {
+	if d.noteReplacedLog(); d.logReplaced {
+		d.logReplaced = false
+		return fmt.Errorf("a log file was replaced: %w", fs.ErrNotExist)
+	}
 	dir, err := d.root.Open(journalDir)
 	if err != nil {
 		return err
@@ -384,6 +390,18 @@ func (d *Disk) checkFiles(names []string) error {
 		}
 	}
 	return err
+}
+
+// noteReplacedLog is an operation that finds out whether another file has the name of the open one.
+func (d *Disk) noteReplacedLog() {
+	if d.log == nil {
+		return
+	}
+	own, errOwn := d.log.Stat()
+	named, errNamed := d.root.Stat(filepath.Join(journalDir, filepath.Base(d.log.Name())))
+	if errOwn == nil && errNamed == nil && !os.SameFile(own, named) {
+		d.logReplaced = true
+	}
 }
 
 // scrub compares all copies of all files, and repairs them from each other.

@@ -386,3 +386,31 @@ func TestLackOfDescriptorsIsNoFaultOfTheDisks(t *testing.T) {
 	s.set.findDeleted(t.Context()) // it looks again without a new entry
 	s.read(s.path(1, journalDir, logName(1)))
 }
+
+// replaceByCopy does to a file what cp and mv do.
+func (s *shelf) replaceByCopy(path string) {
+	s.write(path+".copy", s.read(path))
+	s.must(os.Rename(path+".copy", path))
+}
+
+// Somebody replaces the file that the server has open, so that the next records go to a file without a name.
+func TestReplacedFileIsNoticedAfterAWrite(t *testing.T) {
+	t.Run("in the same file", func(t *testing.T) {
+		s := newShelf(t, 2)
+		s.replaceByCopy(s.path(1, journalDir, logName(1)))
+		s.replaceByCopy(s.path(2, journalDir, logName(1)))
+		s.append(2, 10)
+		s.set.findDeleted(t.Context())
+		s.append(1, 10)
+		s.starts()
+	})
+	t.Run("with a new file", func(t *testing.T) {
+		s := newShelf(t, 2)
+		s.replaceByCopy(s.path(1, journalDir, logName(1)))
+		s.append(2, fileBytes)
+		s.set.findDeleted(t.Context())
+		s.stop()
+		s.must(os.RemoveAll(s.path(2, journalDir)))
+		s.starts()
+	})
+}
