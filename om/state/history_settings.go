@@ -46,8 +46,8 @@ const GuardLevel = 4
 // end a schedule of snapshots nor hide their list.
 const StrictLevel = 6
 
-// AgeLevel is the feature level from which no change in place makes a version seem younger, and an undo replaces no
-// null version that has been a noncurrent one.
+// AgeLevel is the feature level from which no change in place makes a version seem younger, an undo replaces no
+// null version that has been a noncurrent one, and no copy from another store passes for an old version.
 const AgeLevel = 7
 
 // Guarded is for how long a past version stays whatever S3 clients do, if it was at least as old.

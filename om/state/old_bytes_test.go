@@ -2,16 +2,18 @@ package state
 
 import (
 	"fmt"
+	"math/big"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestOldBytesSurviveAnyRequests sends random requests on two days. Then all that is young is dropped from the history,
-// and one undo must bring back every version of the first day.
+// and one undo must bring back every version of the first day, with its metadata.
 func TestOldBytesSurviveAnyRequests(t *testing.T) {
 	testenv.WithoutRace(t)
 	for group := range uint64(40) { // the checks of a machine become slow with many buckets
@@ -25,9 +27,9 @@ func TestOldBytesSurviveAnyRequests(t *testing.T) {
 }
 
 func attackAndUndo(t *testing.T, m *machine, seed uint64) {
-	s := &scribbler{m: m, Rand: rand.New(rand.NewPCG(seed, 31)), bucket: fmt.Sprint("bucket", seed), block: seed*100 + 1}
+	s := &scribbler{m: m, Rand: rand.New(rand.NewPCG(seed, 31)), bucket: fmt.Sprint("bucket", seed), block: seed*1000 + 1}
 	m.must(createBucket("vol", s.bucket, "alice", false))
-	m.put(s.bucket, "k", s.block)
+	m.must(s.upload("k"))
 	s.send("alice", s.IntN(3), "append", "snap", "tag")
 	if s.IntN(4) > 0 {
 		s.send("alice", 1, "enable")
@@ -38,7 +40,13 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 	m.must(expireHistory(m.bucketInfo(s.bucket).Id, m.index))
 	at, young, old, keys := m.thisState(), m.index+1, s.versions(), m.listAt(s.bucket, "", nil, 0)
 	s.log = append(s.log, "the next day")
-	s.send("mallory", 1+s.IntN(10), anyRequest...)
+	for range 1 + s.IntN(10) {
+		if s.IntN(5) > 0 || len(old) == 0 {
+			s.send("mallory", 1, anyRequest...)
+		} else {
+			s.forge(old[s.IntN(len(old))])
+		}
+	}
 	r := &ompb.PlanUndo{Ref: ref(s.bucket), At: at, AcceptIncomplete: true, Exact: s.IntN(2) == 0, ShortLived: true}
 	if s.IntN(2) == 0 {
 		m.thin(s.bucket, young)
@@ -53,7 +61,8 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 	for _, v := range old {
 		last := len(v.Blocks) - 1
 		hasBytes := func(k *ompb.KeyInfo) bool {
-			return k.Key == v.Key && len(k.Blocks) > last && idOf(k.Blocks[last]) == idOf(v.Blocks[last])
+			return k.Key == v.Key && len(k.Blocks) > last && idOf(k.Blocks[last]) == idOf(v.Blocks[last]) &&
+				k.Meta.GetMetadata()["m"] == v.Meta.GetMetadata()["m"]
 		}
 		if !v.DeleteMarker && !slices.ContainsFunc(now, hasBytes) {
 			t.Errorf("seed %d: %s:%d is lost after %q, exact %v, by %q", seed, v.Key, v.Size, s.log, r.Exact, r.By)
@@ -93,21 +102,81 @@ func (s *scribbler) send(user string, n int, names ...string) {
 			v := all[s.IntN(len(all))*s.IntN(2)] // mostly the newest
 			key, id, size = v.Key, versionName(v), v.Size
 		}
-		other, next := []string{"k", "n"}[s.IntN(2)], block(s.block+1, s.block+1)
-		copied, imported := copyOf(s.bucket, key, s.bucket, other), commit(s.bucket, key, nil, next)
-		copied.GetCopyKey().SourceVersionId = id
+		other, put, imported := []string{"k", "n"}[s.IntN(2)], s.upload(key), s.upload(key)
+		copied, next := copyOf(s.bucket, key, s.bucket, other), block(s.block, s.block)
+		copied.GetCopyKey().SourceVersionId, copied.GetCopyKey().ReplaceMetadata = id, s.IntN(2) == 0
 		imported.GetCommitKey().ModifiedNs, imported.GetCommitKey().VersionId = s.m.now-s.Int64N(20e9), nullVersion
 		requests := map[string]*ompb.Request{
-			"put": commit(s.bucket, key, nil, next), "import": imported, "append": appendAt(s.bucket, key, size, next),
+			"put": put, "import": imported, "append": appendAt(s.bucket, key, size, next),
 			"delete": remove(s.bucket, key), "erase": removeVersion(s.bucket, key, id),
 			"copy": copied, "rename": rename(s.bucket, key, other),
 			"enable": setVersions(s.bucket, enabled), "suspend": setVersions(s.bucket, suspended),
-			"tag":  ompb.New(&ompb.SetKeyTags{Ref: ref(s.bucket), Key: key, Tags: map[string]string{"a": "b"}}),
+			"tag":  s.tag(key, []string{"", id}[s.IntN(2)]),
 			"snap": createSnapshot(s.bucket, "s"), "unsnap": deleteSnapshot(s.bucket, "s"),
 		}
 		name := names[s.IntN(len(names))]
 		if s.m.do(by(user, requests[name])).Error == nil {
-			s.log, s.block, n = append(s.log, fmt.Sprintf("%s %s:%d %s", name, key, size, other)), s.block+1, n-1
+			s.log, n = append(s.log, fmt.Sprintf("%s %s:%d %s", name, key, size, other)), n-1
+		}
+	}
+}
+
+// upload returns a request for a version with a block and metadata of its own.
+func (s *scribbler) upload(key string) *ompb.Request {
+	s.block++
+	req := commit(s.bucket, key, nil, block(s.block, s.block))
+	req.GetCommitKey().Meta = &ompb.KeyMeta{Metadata: map[string]string{"m": fmt.Sprint(s.block)}}
+	return req
+}
+
+func (s *scribbler) tag(key, id string) *ompb.Request {
+	return ompb.New(&ompb.SetKeyTags{Ref: ref(s.bucket), Key: key, VersionId: id, Tags: map[string]string{"a": "b"}})
+}
+
+// forge sends the requests of a replication that take the position, the id or the identity of v. Some may fail.
+func (s *scribbler) forge(v *ompb.KeyInfo) {
+	do := func(req *ompb.Request) *ompb.Response { return s.m.do(by("mallory", req)) }
+	dated := func(id string, date int64) *ompb.KeyInfo {
+		req := s.upload(v.Key)
+		req.GetCommitKey().VersionId, req.GetCommitKey().ModifiedNs = id, date
+		return do(req).GetKey().GetKey()
+	}
+	kind := []string{"twin", "place", "id"}[s.IntN(3)]
+	s.log = append(s.log, fmt.Sprintf("%s %s:%d", kind, v.Key, v.Size))
+	switch kind {
+	case "twin": // the same blocks, date and ETag, but no metadata
+		create := createUpload(s.bucket, v.Key)
+		create.GetCreateUpload().VersionId = []string{"", nullVersion, versionid.Other(v.VersionId)}[s.IntN(3)]
+		id := do(create).GetUpload().GetUploadId()
+		do(part(s.bucket, v.Key, id, 1, md5Hex(), v.Blocks...))
+		req := complete(s.bucket, v.Key, id, &ompb.Part{Number: 1, Etag: md5Hex()})
+		req.GetCompleteUpload().ModifiedNs, req.GetCompleteUpload().Etag = v.CreatedNs, v.Etag
+		do(req)
+		do(abort(s.bucket, v.Key, id))
+	case "id": // its own, and the one that an undo would give it instead
+		next := (&call{req: &ompb.Request{}}).newVersionID(position{v.Generation, v.Ordinal + 1})
+		dated(versionid.Other(versionName(v)), s.m.now)
+		dated(versionid.Other(next), s.m.now)
+	case "place":
+		do(setVersions(s.bucket, enabled))
+		for _, k := range s.versions() {
+			if k.Key == v.Key {
+				do(removeVersion(s.bucket, k.Key, versionName(k)))
+			}
+		}
+		number := func(k *ompb.KeyInfo) int64 { return positionOf(k).number().Int64() }
+		older, newer := &ompb.KeyInfo{}, dated("", 1e18)
+		for i := 0; i < 8 && number(newer) != number(v); i++ {
+			d := big.NewInt(newer.ModifiedNs - older.ModifiedNs)
+			d.Mul(d, big.NewInt(number(v)-number(older))).Div(d, big.NewInt(number(newer)-number(older)))
+			if k := dated("", older.ModifiedNs+d.Int64()+1); number(k) < number(v) {
+				older = k
+			} else if do(s.tag(v.Key, k.VersionId)); s.IntN(2) == 0 {
+				do(removeVersion(s.bucket, v.Key, newer.VersionId))
+				return
+			} else {
+				newer = k
+			}
 		}
 	}
 }

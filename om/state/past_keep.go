@@ -42,6 +42,17 @@ func writtenIndex(v *ompb.KeyInfo) uint64 {
 	return cmp.Or(v.GetWrittenIndex(), min(cmp.Or(v.GetCurrentSince(), present), v.GetGeneration()))
 }
 
+// tenant tells apart the versions of a key that have had the same position. A copy from another store can get that of a
+// removed version, because its writer chooses its date.
+type tenant struct {
+	position
+	since uint64 // raft index; before AgeLevel, always that of the position
+}
+
+func tenantOf(v *ompb.KeyInfo) tenant {
+	return tenant{positionOf(v), max(writtenIndex(v), v.Generation)}
+}
+
 // keepAge makes v as old as the version whose place it takes with the same bytes. Otherwise a harmless change, such as
 // that of a file's mode, would take the protection of an old object away.
 func (c *call) keepAge(v, original *ompb.KeyInfo) {
@@ -122,7 +133,7 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(b.Id, v.Key, v.Generation, 0)); ok; ok = it.Next() {
 		head := table.Past.DecodeHead(it)
-		if positionOf(head) == positionOf(v) {
+		if tenantOf(head) == tenantOf(v) {
 			p := table.Past.Brief(c.tx, it.Key())
 			if !pinned(c.history(b), currentSince(head), lastPosition(it.Key()).generation) ||
 				FeatureLevel(c.tx) < GuardLevel {

@@ -157,10 +157,10 @@ func (u *undoPlanner) firstCurrent(past iter.Seq2[int, pastVersion]) (pastRow, b
 // addKey adds the steps for the versions of one key that were removed after u.at, the oldest first. There
 // must be room for one step.
 func (u *undoPlanner) addKey(key string, past []pastVersion) {
-	planned := map[position]bool{}
+	planned := map[tenant]bool{}
 	cur := table.Keys.Head(u.c.tx, table.ObjectKey(u.bucket.Id, key))
 	if step := u.currentStep(key, past, cur); step != nil {
-		planned[positionOf(step.Version)] = !step.Restore.Delete
+		planned[tenantOf(step.Version)] = !step.Restore.Delete
 		if key != u.from.key || u.from.removed == (position{}) {
 			u.plan.Steps = append(u.plan.Steps, step)
 		}
@@ -172,10 +172,10 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 		func(p pastVersion, row []byte) int { return bytes.Compare(p.row(), row) })
 	for _, name := range past[first:] {
 		step := u.erasedStep(u.read(name))
-		if step == nil || planned[positionOf(step.Version)] || u.hides(step.Version, cur) {
+		if step == nil || planned[tenantOf(step.Version)] || u.hides(step.Version, cur) {
 			continue
 		}
-		planned[positionOf(step.Version)] = true
+		planned[tenantOf(step.Version)] = true
 		if len(u.plan.Steps) == u.limit {
 			u.endBefore(name)
 			return
@@ -342,7 +342,7 @@ func (u *undoPlanner) cutAppends(step *ompb.UndoStep) *ompb.BeforeAppend {
 
 // isRestored reports whether a key already holds the data that a step would give it.
 func (u *undoPlanner) isRestored(r *ompb.KeyToRestore) bool {
-	return sameData(u.c.find(u.bucket, r.Key, ""), u.c.toRestore(u.bucket, r))
+	return u.c.sameData(u.c.find(u.bucket, r.Key, ""), u.c.toRestore(u.bucket, r))
 }
 
 // withoutUndos leaves out the last undos of a key as far as they have been taken back. It returns the past and the

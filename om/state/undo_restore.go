@@ -63,7 +63,9 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	}
 	if b.Versioning != "" && r.DeletedId == 0 {
 		back := v
-		if replacesNull := b.Versioning == suspended && !r.Noncurrent; !replacesNull {
+		replacesNull := b.Versioning == suspended && !r.Noncurrent &&
+			(v.VersionId == "" || FeatureLevel(c.tx) < AgeLevel)
+		if !replacesNull {
 			back = c.withFreeID(b, v)
 		}
 		if err := c.putBack(b, back, old.cur); err != nil {
@@ -84,7 +86,7 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	if FeatureLevel(c.tx) >= ThinningLevel && (old.cur != nil || c.hadOtherContent(b, r, v)) {
 		v.ModifiedNs, v.Imported = c.now(), false
 	}
-	if !sameData(old.replaced, v) {
+	if !c.sameData(old.replaced, v) {
 		if err := c.checkKept(b, old.replaced, c.index); err != nil {
 			return err
 		}
@@ -180,25 +182,34 @@ func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo
 	return withoutAppends(v, cmp.Or(r.AtIndex, present))
 }
 
-// withFreeID returns v, or if other data have taken its id, a copy with an id of its own. That happens to the null
-// version and to imported ones. The copy has the same position and id each time, so a repeated undo finds it.
+// withFreeID returns v, or if other data have taken its id or its position, a copy with the next ones that are free.
+// The null version and imported ones can take them. The copy is the same each time, so a repeated undo finds it.
 func (c *call) withFreeID(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
-	other := c.find(b, v.Key, versionName(v))
-	if other == nil || v.DeleteMarker || sameData(other, v) || FeatureLevel(c.tx) < UndoLevel {
-		return v
-	}
-	v = proto.CloneOf(v)
-	for { // the next position that is free, or that an earlier undo has used
-		v.Ordinal++
-		v.VersionId = (&call{req: &ompb.Request{}}).newVersionID(positionOf(v))
-		there := table.Versions.Head(c.tx, versionRow(b, v))
-		if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, v.Key)); positionOf(cur) == positionOf(v) {
-			there = cur
-		}
-		if there == nil || there.VersionId == v.VersionId {
+	level := FeatureLevel(c.tx)
+	for moved := false; level >= UndoLevel; moved = true {
+		other, there := c.find(b, v.Key, versionName(v)), c.occupant(b, v)
+		switch {
+		case moved && level < AgeLevel:
+			if there == nil || there.VersionId == v.VersionId {
+				return v
+			}
+		case other == nil && (there == nil || level < AgeLevel),
+			other != nil && (v.DeleteMarker || c.sameData(other, v)):
 			return v
 		}
+		v = proto.CloneOf(v)
+		v.Ordinal++
+		v.VersionId = (&call{req: &ompb.Request{}}).newVersionID(positionOf(v))
 	}
+	return v
+}
+
+// occupant returns the head of the version that has the position of v now, or nil.
+func (c *call) occupant(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
+	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, v.Key)); positionOf(cur) == positionOf(v) {
+		return cur
+	}
+	return table.Versions.Head(c.tx, versionRow(b, v))
 }
 
 // putBack puts a version back among those of its key, with its id and position, unless they are taken. cur
@@ -233,10 +244,10 @@ func (c *call) putBack(b *ompb.BucketInfo, v, cur *ompb.KeyInfo) error {
 func (c *call) uncover(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 	newest := c.newest(b, v.Key)
 	if !newest.GetDeleteMarker() {
-		return sameData(c.find(b, v.Key, ""), v)
+		return c.sameData(c.find(b, v.Key, ""), v)
 	}
 	older := c.nextOlder(b, v.Key, positionOf(newest))
-	if older == nil || !sameData(table.Versions.Get(c.tx, versionRow(b, older)), v) {
+	if older == nil || !c.sameData(table.Versions.Get(c.tx, versionRow(b, older)), v) {
 		return false
 	}
 	c.removeVersion(b, newest, nil)
@@ -249,10 +260,11 @@ func (c *call) uncover(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 	return true
 }
 
-// sameData is sameObject for complete versions. It also compares their blocks, because the writer of a copy from
-// another store chooses its date and its ETag.
-func sameData(a, b *ompb.KeyInfo) bool {
-	return sameObject(a, b) && slices.EqualFunc(a.Blocks, b.Blocks, func(x, y *commonpb.Block) bool {
+// sameData is sameObject for complete versions. The writer of a copy from another store chooses its date and its ETag,
+// and with UploadPartCopy its blocks, but not its age.
+func (c *call) sameData(a, b *ompb.KeyInfo) bool {
+	sameAge := writtenIndex(a) == writtenIndex(b) || FeatureLevel(c.tx) < AgeLevel
+	return sameObject(a, b) && sameAge && slices.EqualFunc(a.Blocks, b.Blocks, func(x, y *commonpb.Block) bool {
 		return idOf(x) == idOf(y) && x.Offset == y.Offset && x.Length == y.Length
 	})
 }
