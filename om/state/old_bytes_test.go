@@ -48,7 +48,8 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 		}
 	}
 	r := &ompb.PlanUndo{Ref: ref(s.bucket), At: at, AcceptIncomplete: true, Exact: s.IntN(2) == 0, ShortLived: true}
-	if s.IntN(2) == 0 {
+	thinned := s.IntN(2) == 0
+	if thinned {
 		m.thin(s.bucket, young)
 		s.log = append(s.log, "thinning")
 	}
@@ -68,7 +69,8 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 			t.Errorf("seed %d: %s:%d is lost after %q, exact %v, by %q", seed, v.Key, v.Size, s.log, r.Exact, r.By)
 		}
 	}
-	if got := m.listAt(s.bucket, "", nil, 0); r.Exact && r.By == "" && complete && !slices.Equal(got, keys) {
+	// The young delete markers that thinning drops are all that says who has uncovered a version.
+	if got := m.listAt(s.bucket, "", nil, 0); r.Exact && (r.By == "" || !thinned) && complete && !slices.Equal(got, keys) {
 		t.Errorf("seed %d: the keys are %q, want %q, after %q", seed, got, keys, s.log)
 	}
 }

@@ -236,7 +236,7 @@ func (u *undoPlanner) currentStep(key string, past []pastVersion, cur *ompb.KeyI
 		step = u.pastStep(past, first, cur)
 	}
 	if step == nil && u.r.Exact && cur != nil {
-		step = u.exactStep(cur, origin, existed)
+		step = u.exactStep(past, cur, origin, existed)
 	}
 	switch {
 	case step == nil:
@@ -302,12 +302,12 @@ func (u *undoPlanner) pastStep(past []pastVersion, first pastRow, cur *ompb.KeyI
 // exactStep returns the step of an exact undo for a key that gets back no past version: it is deleted if it was
 // created after the moment, and loses what was appended otherwise. existed says that it had another version then.
 // origin is cur, or the version of which an undo has made it a copy.
-func (u *undoPlanner) exactStep(cur, origin *ompb.KeyInfo, existed bool) *ompb.UndoStep {
+func (u *undoPlanner) exactStep(past []pastVersion, cur, origin *ompb.KeyInfo, existed bool) *ompb.UndoStep {
 	step := &ompb.UndoStep{
 		Restore: &ompb.KeyToRestore{Key: cur.Key}, Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: writer(cur),
 	}
 	switch {
-	case currentSince(origin) <= u.at, existed, cmp.Or(u.r.By, writer(origin)) != writer(origin):
+	case currentSince(origin) <= u.at, existed, u.r.By != "" && u.shownBy(past, origin) != u.r.By:
 	case !u.deletes: // the key may have had a version that is gone
 		return nil
 	case u.plan.Incomplete && writtenIndex(cur) <= u.at: // it was only renamed or copied, and the original may be gone
@@ -371,7 +371,8 @@ func (u *undoPlanner) withoutUndos(past []pastVersion, cur *ompb.KeyInfo) ([]pas
 // has deleted or overwritten the key since. anew says that the key was written again after another user's deletion.
 func (u *undoPlanner) usersStep(past []pastVersion, cur *ompb.KeyInfo) (step *ompb.UndoStep, anew bool) {
 	var found pastRow
-	next, created := cur, true // created: the key was missing before next
+	next, created := cur, true               // created: the key was missing before next
+	hides := u.r.Exact && !u.plan.Incomplete // what the user has uncovered is hidden again
 	for _, name := range slices.Backward(past) {
 		p := u.read(name)
 		if !wasCurrent(p.version, p.removed) {
@@ -384,9 +385,10 @@ func (u *undoPlanner) usersStep(past []pastVersion, cur *ompb.KeyInfo) (step *om
 			}
 			continue
 		}
-		if r.GetUser() != u.r.By || (gap && writer(next) != u.r.By && !u.isUsersWork(next, p.version)) {
-			created = gap
-			anew = gap && !r.GetOverwritten() && !r.GetRetagged() && next.CreatedNs != p.version.CreatedNs
+		if r.GetUser() != u.r.By || (gap && u.shownBy(past, next) != u.r.By && !u.isUsersWork(next, p.version)) {
+			created, hides = gap, false
+			anew = gap && !r.GetOverwritten() && !r.GetRetagged() && next.CreatedNs != p.version.CreatedNs &&
+				u.shownBy(past, next) == u.r.By
 			break
 		}
 		found, next = p, p.version
@@ -395,12 +397,26 @@ func (u *undoPlanner) usersStep(past []pastVersion, cur *ompb.KeyInfo) (step *om
 		return nil, anew
 	}
 	step = u.step(found)
-	if own := created && currentSince(next) > u.at && writer(next) == u.r.By; !own {
+	own := created && currentSince(next) > u.at && u.shownBy(past, next) == u.r.By && (hides || writer(next) == u.r.By)
+	if !own {
 		u.cutAppends(step)
 	} else if cur != nil || u.r.Exact {
 		return nil, anew
 	}
 	return step, false
+}
+
+// shownBy returns the user who has made v current: its writer, or whoever has removed the version or the delete marker
+// that hid it, if v is older than the moment.
+func (u *undoPlanner) shownBy(past []pastVersion, v *ompb.KeyInfo) string {
+	i, _ := slices.BinarySearchFunc(past, currentSince(v)+1,
+		func(p pastVersion, index uint64) int { return cmp.Compare(p.removed.generation, index) })
+	if i > 0 && past[i-1].removed.generation == currentSince(v) && writtenIndex(v) <= u.at {
+		if r := u.removal(pastRow{pastVersion: past[i-1]}); r.GetErased() {
+			return r.User
+		}
+	}
+	return writer(v)
 }
 
 // isUsersWork reports whether cur is a past version that u.r.By has written, and that an earlier undo has brought back.

@@ -1,0 +1,61 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Whoever removes a version or a delete marker makes an older version current. That is no work of its writer.
+func TestUndoOfAUserWithUncoveredVersions(t *testing.T) {
+	const put, del, erase, eraseSecond, moment = "put", "delete", "erase the newest", "erase the second", "moment"
+	type change struct{ user, what string }
+	for name, c := range map[string]struct {
+		changes []change // after "app" has written "k 1"; the size of a version is its number
+		by      string
+		want    []string
+	}{
+		"the suspect removes an old marker": {
+			[]change{{"app", del}, {"", moment}, {"mallory", erase}, {"mallory", put}}, "mallory", nil,
+		},
+		"the suspect removes his own marker": {
+			[]change{{"app", put}, {"", moment}, {"mallory", erase}, {"mallory", del}, {"mallory", erase}, {"mallory", put}},
+			"mallory", []string{"k 2"},
+		},
+		"the suspect removes a new marker of another user": {
+			[]change{{"", moment}, {"bob", del}, {"mallory", erase}, {"mallory", put}}, "mallory", []string{"k 1"},
+		},
+		"the suspect does nothing": {
+			[]change{{"", moment}, {"bob", put}, {"bob", del}, {"bob", eraseSecond}, {"bob", erase}}, "app", []string{"k 1"},
+		},
+		"another user removes an old marker": {
+			[]change{{"app", del}, {"", moment}, {"bob", erase}}, "app", []string{"k 1"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := undoMachine(t)
+			m.must(setVersions("bkt", enabled))
+			r, n := &ompb.PlanUndo{Ref: ref("bkt"), By: c.by, Exact: true}, uint64(0)
+			for _, ch := range append([]change{{"app", put}}, c.changes...) {
+				versions := m.must(listVersions(&ompb.ListVersions{Ref: ref("bkt")})).GetVersions().Versions
+				switch at := m.thisState(); ch.what {
+				case moment:
+					r.At = at
+				case put:
+					n++
+					m.must(by(ch.user, commit("bkt", "k", nil, block(n, n))))
+				case del:
+					m.removed(by(ch.user, remove("bkt", "k")))
+				case erase:
+					m.removed(by(ch.user, removeVersion("bkt", "k", versions[0].VersionId)))
+				case eraseSecond:
+					m.removed(by(ch.user, removeVersion("bkt", "k", versions[1].VersionId)))
+				}
+			}
+			for range 2 {
+				m.undo(r)
+				m.wantKeys("bkt", nil, c.want...)
+			}
+		})
+	}
+}
