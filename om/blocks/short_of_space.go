@@ -45,8 +45,12 @@ func (g *collector) noteFreeing() {
 	}
 }
 
-// Freeing reports whether space is short, and more is about to become free.
-func (m *Manager) Freeing() bool { return isWithin(m.gc.freeing.Load(), spaceReported) }
+// Freeing reports whether space is short, and more is about to become free. If writes have been failing for a while,
+// deletions of blocks are no reason to expect that, because they may be tiny.
+func (m *Manager) Freeing() bool {
+	since := m.fullSince.Load()
+	return isWithin(m.gc.freeing.Load(), spaceReported) && (since == nil || isWithin(since, 2*spaceWait))
+}
 
 func isWithin(last *time.Time, d time.Duration) bool { return last != nil && time.Since(*last) < d }
 
