@@ -140,6 +140,9 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 	add(down != nil, ompb.Problem_ERROR, "The metadata is not available",
 		fmt.Sprintf("Requests fail for now: %v.", down),
 		"Wait: om is restarted, on another disk if necessary. The log of the server has the details.")
+	add(now.Damaged, ompb.Problem_ERROR, "The copies of the metadata are incomplete",
+		"A file of the journal is deleted or damaged on all disks. It is being written again from om's tables.",
+		"Do not stop the server: it may not start again. If this lasts, the log of the server says why.")
 	add(len(lost) > 0, ompb.Problem_WARNING, english.Plural(len(lost), "disk", "")+" lost",
 		"The store uses the other disks, and fewer of them may fail.",
 		`Mount the disk again, or an empty one in its place: it is used within seconds. "ozone admin disk replace OLD `+

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/local/disks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 const (
@@ -133,7 +134,8 @@ func isClosed(c <-chan struct{}) bool {
 func (s *diskStore) watch(ctx context.Context) {
 	var logged []string
 	for range ticks.Every(ctx, watchInterval) {
-		now := troubles(s.set.Status().Disks)
+		status := s.set.Status()
+		now := troubles(status.Disks)
 		for _, trouble := range now {
 			if !slices.Contains(logged, trouble) {
 				s.c.opts.Log.Error().Msg(`not using ` + trouble + ` ("ozone admin status" says what to do)`)
@@ -144,6 +146,11 @@ func (s *diskStore) watch(ctx context.Context) {
 		}
 		s.startDatanodes()
 		round, cancel := context.WithTimeout(ctx, 2*watchInterval)
+		if status.Damaged && status.Stuck == nil {
+			// Only the response to an entry can ask om for a base. This one changes nothing; the next round repeats it.
+			empty := &ompb.Request_ReleaseBlocks{ReleaseBlocks: &ompb.ReleaseBlocks{}}
+			_, _ = s.om.Submit(round, &ompb.Request{Op: empty})
+		}
 		nodes, err := s.c.client.ListNodes(round)
 		if err == nil && s.recordNodes(ctx) == nil {
 			s.retireNodes(round, nodes)

@@ -409,3 +409,30 @@ func TestChangesFromTheJournal(t *testing.T) {
 		t.Errorf("the base has entry %d, its changes %d, and om %d", h.Index, reached, index)
 	}
 }
+
+// All copies of a journal with several files are deleted, and a single write follows.
+func TestJournalIsDeletedOnAllDisks(t *testing.T) {
+	m := newMachine(t, 2, nil)
+	files := func(pattern string) int {
+		names, err := filepath.Glob(filepath.Join(m.disk(1), "journal", pattern))
+		m.must(err)
+		return len(names)
+	}
+	change := func(size int) { // it has no effect
+		req := &ompb.Request{Op: &ompb.Request_ReleaseBlocks{ReleaseBlocks: &ompb.ReleaseBlocks{}},
+			UserAgent: strings.Repeat("x", size)}
+		_, err := m.disks.Submit(t.Context(), req)
+		m.must(err)
+	}
+	for files("log-*") < 2 {
+		change(200 << 10)
+	}
+	m.put()
+	m.must(os.RemoveAll(filepath.Join(m.disk(1), "journal")), os.RemoveAll(filepath.Join(m.disk(2), "journal")))
+	change(0)
+	for end := time.Now().Add(time.Minute); files("log-*") == 0 && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	m.await("disk1:ok disk2:ok")
+	m.restart(func() {})
+}

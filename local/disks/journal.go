@@ -105,7 +105,9 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 				files.asked = log
 			}
 		}
-		baseDue, files.damaged = baseDue || files.damaged, false
+		if j.set.damagedAt.Load() > 0 && files.listed == files.last { // once in each round of keepCopies
+			baseDue = true
+		}
 		name, offset := files.tail, len(files.content)
 		files.content, files.last = appendRecord(files.content, name, last, record), last
 		added := files.content[offset:]
@@ -232,7 +234,9 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		files.files[name] = int64(len(content))
 	}
 	if err == nil && last {
-		files.asked = 0
+		if files.asked = 0; index > s.damagedAt.Load() { // an earlier base may itself have lost parts
+			s.damagedAt.Store(0)
+		}
 	}
 	if err != nil || last {
 		files.trim()

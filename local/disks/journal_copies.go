@@ -167,7 +167,8 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 		// If no copy has a good version of a file, the disk is as good as the others. A new base repairs that.
 		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.files)
 		if errors.Is(err, errDamaged) && slices.Contains(s.auth.state.Journal, d.ID()) {
-			j.damaged, err = true, nil
+			s.damagedAt.Store(j.last)
+			err = nil
 		}
 		return err != nil
 	})
@@ -332,7 +333,7 @@ func (s *Set) keepCopies(ctx context.Context) {
 		}
 		s.o.Log.Error().Err(err).Msg("could not copy the metadata, will retry")
 		if errors.Is(err, errDamaged) && s.writing.LockContext(ctx) == nil {
-			s.journal.damaged = true // the next change of an object brings a new base
+			s.damagedAt.Store(s.journal.last)
 			s.writing.Unlock()
 		}
 	}

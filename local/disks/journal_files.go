@@ -26,7 +26,6 @@ type journal struct {
 	listed  uint64           // last, when findDeleted looked at the copies
 	current map[*Disk]bool   // copies that have all of this, synced
 	asked   int64            // size of the log when a new base was last asked for
-	damaged bool             // a file is damaged in all copies
 }
 
 const (

@@ -414,3 +414,27 @@ func TestReplacedFileIsNoticedAfterAWrite(t *testing.T) {
 		s.starts()
 	})
 }
+
+// A base that was begun before the loss was found may have lost parts too, so only a later one counts.
+func TestJournalIsDamagedUntilANewBase(t *testing.T) {
+	s := newShelf(t, 2)
+	s.append(3, fileBytes/2)
+	s.append(1, 10)
+	s.must(os.RemoveAll(s.path(1, journalDir)), os.RemoveAll(s.path(2, journalDir)))
+	for range 2 {
+		if s.set.findDeleted(t.Context()); !s.set.Status().Damaged {
+			t.Fatal("the status does not show the loss")
+		}
+		if s.set.journal.base() == 0 {
+			s.must(s.writeBase(t.Context()))
+		}
+		if !s.append(1, 10) || s.append(1, 10) {
+			t.Fatal("only the first entry after a round must ask for a base")
+		}
+	}
+	s.must(s.writeBase(t.Context()))
+	if s.set.findDeleted(t.Context()); s.set.Status().Damaged || s.append(1, 10) {
+		t.Error("the new base has not ended the damage")
+	}
+	s.starts()
+}

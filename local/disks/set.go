@@ -19,6 +19,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
@@ -58,6 +59,9 @@ type Set struct {
 	writing ticks.Mutex
 	auth    authority
 	journal journal
+	// damagedAt is the last entry at the time when a file was found damaged in all copies, and 0 after a later base.
+	// Status reads it without the lock.
+	damagedAt atomic.Uint64
 
 	mu      sync.Mutex // never held while a disk is used
 	disks   []*Disk    // one for each path

@@ -14,6 +14,7 @@ type Status struct {
 	Former  []Former
 	Stuck   error // why nothing can be written, nil if it can
 	Cramped bool  // the journal lacks a copy because no disk has room for it
+	Damaged bool  // no copy has all of the journal; om is asked for a new base with its next entry
 	// The journal lacks copies although enough disks work, usually because they are being made.
 	FewCopies bool
 	// Unnamed has the paths of the members that Options.Paths lack and that checkNoneAdded may miss, if the other
@@ -35,6 +36,7 @@ func (s *Set) Status() Status {
 	s.mu.Lock()
 	now, st := s.state, Status{Former: s.state.Former, Stuck: s.whyStuck(), Cramped: s.cramped}
 	s.mu.Unlock()
+	st.Damaged = s.damagedAt.Load() > 0
 	inUse := s.InUse()
 	copies := wantedCopies(len(now.Members), s.o.Parity)
 	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
