@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -52,8 +53,10 @@ func (c *container) writeReason(kind string, err error) {
 	if building {
 		return // the file would be about the log that is being replaced
 	}
-	name := fileName(c.disk, c.name, ".bad")
-	werr := vfs.WriteFile(c.disk.FS, name, []byte(kind+err.Error()+"\n"))
+	var werr error
+	if !errors.Is(err, errDeleted) { // that is about the open file; the next start may find the log back in its place
+		werr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(kind+err.Error()+"\n"))
+	}
 	c.opt.Log.Error().Err(err).AnErr("note", werr).Uint64("container", c.id).Msg("container is unhealthy")
 	c.stateChanged()
 }

@@ -328,3 +328,27 @@ func TestDeletedLogsOfAnUnmountedDisk(t *testing.T) {
 		t.Errorf("the folder: %v; %d checks were requested", err, len(s.CheckRequests()))
 	}
 }
+
+// A log is moved away by mistake, and back after the datanode has noticed it.
+func TestLogIsMovedBack(t *testing.T) {
+	dir, opt := t.TempDir(), store.DefaultOptions()
+	opt.MinFree = 0
+	disks, log := []store.Disk{{Dir: dir, FS: vfs.Disk{}}}, dir+"/containers/0000000000000001.log"
+	s, err := store.Open(disks, opt)
+	must(t, err)
+	defer func() { must(t, s.Close(ctx)) }()
+	keep(t, s, block(1, 1), bytesFor(1, 3000))
+	must(t, os.Rename(log, dir+"/away"))
+	keep(t, s, block(1, 2), bytesFor(2, 3000))
+	if must(t, s.Maintain(ctx, time.Now())); !isUnhealthy(s) {
+		t.Fatal("the datanode has not noticed it")
+	}
+	must(t, os.Rename(dir+"/away", log))
+	must(t, s.Close(ctx))
+	s, err = store.Open(disks, opt)
+	must(t, err)
+	_, got, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 2), Length: 3000})
+	if err != nil || !bytes.Equal(got, bytesFor(2, 3000)) || isUnhealthy(s) {
+		t.Errorf("after a restart: %v, unhealthy: %v", err, isUnhealthy(s))
+	}
+}
