@@ -122,6 +122,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 
 func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	base := newest.Files[0]
+	w.at.Expect(newest.Name())
 	w.last, w.catalog, w.keyVersion = newest.Point, NewCatalog(newest.Packs()), base.KeyVersion
 	if newest.Files[len(newest.Files)-1].Lost == 0 {
 		w.complete = newest.Time
@@ -231,7 +232,10 @@ func (w *Writer) withChanges(ctx context.Context,
 	if err != nil {
 		return err
 	}
-	return f(h, blocks, in)
+	if err := f(h, blocks, in); err != nil {
+		return err
+	}
+	return w.at.CheckSameBucket(ctx)
 }
 
 func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,

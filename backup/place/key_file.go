@@ -184,19 +184,30 @@ func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 	return errors.Join(p.Lock(ctx, keyFile, until), p.Lock(ctx, keyCopy, until))
 }
 
-// CheckSameBucket fails with ErrSwapped if a bucket lacks the version that was last written to it. Then it has been
-// emptied, or put back to a snapshot, or the address leads to a copy.
+// Expect names a file for the next CheckSameBucket to look for.
+func (p *Place) Expect(name string) { p.expected.Store(&version{name: name}) }
+
+// CheckSameBucket fails with ErrSwapped if a bucket lacks the version that was the last one written at the previous
+// call. Then it has been emptied, or put back to a snapshot, or the address leads to a copy.
 func (p *Place) CheckSameBucket(ctx context.Context) error {
-	b, _ := p.files.(*s3Bucket)
-	if b == nil || b.lastPut.Load() == nil {
+	b, ok := p.files.(*s3Bucket)
+	if !ok {
 		return nil
 	}
-	last := b.lastPut.Load()
-	versions, err := p.versions(ctx, last.name)
-	if err == nil && !slices.ContainsFunc(versions, func(v version) bool { return last.id == "" || v.id == last.id }) {
-		return fmt.Errorf("%s is %w, so %s %w", last.name, ErrDamaged, p, ErrSwapped)
+	want, next := p.expected.Load(), b.lastPut.Load()
+	if want != nil {
+		versions, err := p.versions(ctx, want.name)
+		if err != nil {
+			return p.explain("list", want.name, err)
+		}
+		// Some stores have no ids, and others do not list them.
+		same := func(v version) bool { return want.id == "" || v.id == "" || v.id == want.id }
+		if !slices.ContainsFunc(versions, same) {
+			return fmt.Errorf("%s is %w, so %s %w", want.name, ErrDamaged, p, ErrSwapped)
+		}
 	}
-	return p.explain("list", last.name, err)
+	p.expected.Store(cmp.Or(next, want))
+	return nil
 }
 
 // KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy

@@ -72,6 +72,8 @@ type Place struct {
 	keys    [][]byte               // the first is used for writing; see readKeys
 	keyFile []byte                 // the content of the file with the first
 	written atomic.Pointer[string] // the name of the last file; it tells a disk from a copy of it
+
+	expected atomic.Pointer[version] // see CheckSameBucket
 }
 
 // String returns the address without credentials.

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -107,22 +108,82 @@ func TestBackupRemembersHowLongItKeepsPoints(t *testing.T) {
 	})
 }
 
+// onRequest is a link that calls a function before each request.
+type onRequest struct {
+	http.RoundTripper
+	call *atomic.Pointer[func(*http.Request)]
+}
+
+func (o onRequest) RoundTrip(r *http.Request) (*http.Response, error) {
+	if f := o.call.Load(); f != nil {
+		(*f)(r)
+	}
+	return o.RoundTripper.RoundTrip(r)
+}
+
 // TestBucketIsPutBack removes the newest files from the bucket, as its return to a snapshot does.
 func TestBucketIsPutBack(t *testing.T) {
-	withBackup(t, false, nil, func(c *cluster, v *vault) {
-		c.awaitBackup(2 * time.Minute)
-		time.Sleep(2 * time.Minute) // for the first check
-		snapshot := v.files("")
-		want := objects{"a": c.store("a", 2<<20)}
-		c.awaitBackup(2 * time.Minute)
-		for name := range v.files("") {
-			if snapshot[name] == 0 {
-				v.must(v.thief.RemoveObject(v.ctx(), "vault", name, minio.RemoveObjectOptions{}))
-			}
+	for _, when := range []string{"between rounds", "during a round", "before the first point of a new start"} {
+		t.Run(when, func(t *testing.T) {
+			var call atomic.Pointer[func(*http.Request)]
+			change := func(cfg *backup.Config) { cfg.Transport = onRequest{cfg.Transport, &call} }
+			withBackup(t, false, change, func(c *cluster, v *vault) {
+				c.awaitBackup(2 * time.Minute)
+				time.Sleep(2 * time.Minute) // for the first check
+				snapshot := v.files("")
+				want := objects{"a": c.store("a", 2<<20)}
+				c.awaitBackup(2 * time.Minute)
+				putBack := func() {
+					for name := range v.files("") {
+						if snapshot[name] == 0 {
+							v.must(v.thief.RemoveObject(v.ctx(), "vault", name, minio.RemoveObjectOptions{}))
+						}
+					}
+				}
+				if when == "between rounds" {
+					putBack()
+				} else {
+					call.Store(new(func(r *http.Request) {
+						if r.Method == http.MethodPut && call.Swap(nil) != nil {
+							putBack()
+						}
+					}))
+				}
+				if strings.HasPrefix(when, "before") {
+					c.stop("s3g1")
+					c.start("s3g1")
+				}
+				want["b"] = c.store("b", 100)
+				c.awaitBackup(4 * time.Minute)
+				c.wantContents(v.tryPoint(v.points()), want)
+			})
+		})
+	}
+}
+
+// unversioned is a store that names a version for each upload, but cannot list versions.
+type unversioned struct{ http.RoundTripper }
+
+func (u unversioned) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Query().Has("versions") {
+		return &http.Response{StatusCode: http.StatusNotImplemented, Request: r, Body: http.NoBody}, nil
+	}
+	resp, err := u.RoundTripper.RoundTrip(r)
+	if err == nil && r.Method == http.MethodPut {
+		resp.Header.Set("X-Amz-Version-Id", "unlisted")
+	}
+	return resp, err
+}
+
+func TestStoreThatListsNoVersions(t *testing.T) {
+	withBackup(t, false, func(cfg *backup.Config) { cfg.Transport = unversioned{cfg.Transport} }, func(c *cluster, v *vault) {
+		for range 3 {
+			c.store("a", 100)
+			c.awaitBackup(3 * time.Minute)
 		}
-		want["b"] = c.store("b", 100)
-		c.awaitBackup(4 * time.Minute)
-		c.wantContents(v.tryPoint(v.points()), want)
+		if _, points := v.points(); slices.ContainsFunc(points[1:], backup.Point.IsBase) {
+			t.Errorf("the backup has begun again: %v", points)
+		}
 	})
 }
 
