@@ -219,3 +219,41 @@ func TestBackdatedVersionIsYoung(t *testing.T) {
 	m.thin("bkt", young)
 	m.wantFreed(1)
 }
+
+func TestUndoKeepsAnOldNullVersionThatWasRenamed(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "k", 1)
+	m.must(setVersions("bkt", enabled))
+	second := m.put("bkt", "k", 2)
+	at := m.thisState()
+	m.must(setVersions("bkt", suspended))
+	m.removed(removeVersion("bkt", "k", second.VersionId))
+	m.must(rename("bkt", "k", "n"))
+	m.must(rename("bkt", "n", "k"))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
+	m.wantKeys("bkt", nil, "k 2")
+	if v := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; v.Size != 1 {
+		t.Error(v)
+	}
+}
+
+// Empty copies from another store, which were written in one raft entry, may differ only in their metadata.
+func TestVersionsWithOtherMetadataAreNotTheSame(t *testing.T) {
+	tx, end := undoMachine(t).view()
+	defer end()
+	c, a := &call{tx: tx}, &ompb.KeyInfo{Meta: &ompb.KeyMeta{Metadata: map[string]string{"name": "a"}}}
+	tagged := &ompb.KeyInfo{Meta: &ompb.KeyMeta{Metadata: a.Meta.Metadata, Tags: map[string]string{"t": "1"}}}
+	if c.sameData(a, &ompb.KeyInfo{}) || !c.sameData(a, tagged) {
+		t.Error("metadata must count, and tags must not")
+	}
+}
+
+func TestUndoOfObjectsInAFolderNamedSnapshot(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", ".snapshot/nightly.0/db", 1)
+	m.must(createSnapshot("bkt", "s"))
+	at := m.thisState()
+	m.removed(remove("bkt", ".snapshot/nightly.0/db"))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
+	m.wantKeys("bkt", nil, ".snapshot/nightly.0/db 1")
+}

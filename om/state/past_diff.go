@@ -26,7 +26,8 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		if key == "" || examined == maxExamined || len(diff.Changes) == limit {
 			return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 		}
-		if from, to := walks[0].take(key), walks[1].take(key); from != to && !sameObject(from, to) {
+		from, to := walks[0].take(key), walks[1].take(key)
+		if from != to && (!sameObject(from, to) || writtenIndex(from) != writtenIndex(to)) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})
 		}
 		diff.Next = key

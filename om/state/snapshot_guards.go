@@ -39,6 +39,9 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, key string) error {
 		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows the past of the bucket, which cannot be changed",
 			snapshotRoot, name)
 	}
+	if c.req.GetRestoreKeys() != nil && FeatureLevel(c.tx) >= AgeLevel { // the bucket has had this object before
+		return nil
+	}
 	if h := c.history(b); (h.Snapshots > 0 || h.Schedule != nil) && FeatureLevel(c.tx) >= StrictLevel {
 		// The first object in the folder would hide the list of snapshots.
 		own, err := c.listVersions(b, &ompb.ListVersions{Prefix: snapshotRoot, Limit: 1})

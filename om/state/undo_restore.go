@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -104,13 +105,17 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 }
 
 // keepingOlderNull returns b as if versioning were enabled, if it is suspended and the null version of a key is or has
-// been a noncurrent one. A write would replace that version, although it may belong to the moment of the undo.
+// been a noncurrent one, or was renamed or restored. A write would replace that version, although it may belong to the
+// moment of the undo.
 func (c *call) keepingOlderNull(b *ompb.BucketInfo, key string) *ompb.BucketInfo {
 	if b.Versioning != suspended || FeatureLevel(c.tx) < AgeLevel {
 		return b
 	}
 	v := c.find(b, key, nullVersion)
-	if v != nil && !v.DeleteMarker && (!isCurrent(v) || currentSince(v) > positionThen(v, 0).generation) {
+	if v == nil || v.DeleteMarker {
+		return b
+	}
+	if placed := positionThen(v, 0).generation; !isCurrent(v) || currentSince(v) > placed || writtenIndex(v) < placed {
 		b = proto.CloneOf(b)
 		b.Versioning = enabled
 	}
@@ -261,10 +266,13 @@ func (c *call) uncover(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 }
 
 // sameData is sameObject for complete versions. The writer of a copy from another store chooses its date and its ETag,
-// and with UploadPartCopy its blocks, but not its age.
+// and with UploadPartCopy its blocks, but not its age. All writes of one raft entry have the same age, so the metadata
+// count too.
 func (c *call) sameData(a, b *ompb.KeyInfo) bool {
-	sameAge := writtenIndex(a) == writtenIndex(b) || FeatureLevel(c.tx) < AgeLevel
-	return sameObject(a, b) && sameAge && slices.EqualFunc(a.Blocks, b.Blocks, func(x, y *commonpb.Block) bool {
+	m, n := a.GetMeta(), b.GetMeta()
+	twins := FeatureLevel(c.tx) >= AgeLevel && (writtenIndex(a) != writtenIndex(b) ||
+		!maps.Equal(m.GetMetadata(), n.GetMetadata()) || !maps.Equal(m.GetHeaders(), n.GetHeaders()))
+	return sameObject(a, b) && !twins && slices.EqualFunc(a.Blocks, b.Blocks, func(x, y *commonpb.Block) bool {
 		return idOf(x) == idOf(y) && x.Offset == y.Offset && x.Length == y.Length
 	})
 }
