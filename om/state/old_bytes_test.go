@@ -257,3 +257,23 @@ func TestUndoOfObjectsInAFolderNamedSnapshot(t *testing.T) {
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
 	m.wantKeys("bkt", nil, ".snapshot/nightly.0/db 1")
 }
+
+// Taking an undo back must not replace the old null version with a copy, which a later undo would take for a new one.
+func TestUndoOfAUserAfterAnUndoWasTakenBack(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "k", 1)
+	m.must(setVersions("bkt", enabled))
+	second := m.put("bkt", "k", 2)
+	first := m.thisState()
+	m.must(by("mallory", setVersions("bkt", suspended)))
+	m.removed(by("mallory", removeVersion("bkt", "k", second.VersionId)))
+	attacked := m.thisState()
+	for _, at := range []*ompb.At{first, attacked, first} {
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+	}
+	m.removed(by("mallory", removeVersion("bkt", "k", nullVersion)))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: first, Exact: true, By: "mallory"})
+	if v := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; v.Size != 1 {
+		t.Error(v)
+	}
+}

@@ -45,7 +45,7 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		return err
 	}
 	v := c.toRestore(b, r)
-	if !r.Noncurrent && (r.Delete || v.GetVersionId() != "") {
+	if !r.Noncurrent && (r.Delete || v.GetVersionId() != "" || c.sameData(c.find(b, r.Key, nullVersion), v)) {
 		b = c.keepingOlderNull(b, r.Key)
 	}
 	switch {
