@@ -45,6 +45,9 @@ func (b *s3Bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 			b.isMinIO.Store(true)
 		}
 	}
+	if err == nil { // whoever uploads a file chooses this header, and the library fails if it is not a date
+		resp.Header.Del("Expires")
+	}
 	return resp, err
 }
 
@@ -191,19 +194,21 @@ func (b *s3Bucket) remove(ctx context.Context, name string) error {
 func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	extend := func(mode minio.RetentionMode) error {
-		return b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+v.name,
-			minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until, VersionID: v.id})
+	extend := func(mode minio.RetentionMode, bypass bool) error {
+		return b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+v.name, minio.PutObjectRetentionOptions{
+			Mode: &mode, RetainUntilDate: &until, VersionID: v.id, GovernanceBypass: bypass})
 	}
-	err := extend(minio.Compliance)
+	err := extend(minio.Compliance, false)
 	if err == nil {
 		return nil
 	}
 	switch mode, has, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id); {
+	case mode != nil && *mode == minio.Governance && extend(minio.Compliance, true) == nil:
+		return nil // this key could have deleted the version
 	case has != nil && has.After(until): // a longer lock cannot be shortened
 		return nil
-	case mode != nil && *mode == minio.Governance: // the version is somebody else's, and its mode cannot be changed
-		return extend(minio.Governance)
+	case mode != nil && *mode == minio.Governance: // this key can neither change the mode nor delete the version
+		return extend(minio.Governance, false)
 	}
 	return err
 }

@@ -46,8 +46,13 @@ func TestBackupAfterARollback(t *testing.T) {
 	})
 }
 
-// TestMovedBackupIsLocked copies a backup to another prefix, where its files have no locks, and continues it there.
+// TestMovedBackupIsLocked copies a backup to another prefix, where its files can be deleted, and continues it there.
 func TestMovedBackupIsLocked(t *testing.T) {
+	t.Run("without locks", func(t *testing.T) { moveBackup(t, "") })
+	t.Run("in governance mode", func(t *testing.T) { moveBackup(t, minio.Governance) })
+}
+
+func moveBackup(t *testing.T, mode minio.RetentionMode) {
 	withBackup(t, true, func(cfg *backup.Config) { cfg.To += "-before" }, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(3 * time.Minute)
@@ -55,15 +60,18 @@ func TestMovedBackupIsLocked(t *testing.T) {
 		for o := range v.thief.ListObjectsIter(v.ctx(), "vault", minio.ListObjectsOptions{Prefix: "store-before/", Recursive: true}) {
 			content, err := v.thief.GetObject(v.ctx(), "vault", o.Key, minio.GetObjectOptions{})
 			v.must(err)
-			_, err = v.thief.PutObject(v.ctx(), "vault", strings.Replace(o.Key, "-before", "", 1), content, o.Size,
-				minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true})
+			options := minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true, Mode: mode}
+			if mode != "" {
+				options.RetainUntilDate = time.Now().Add(24 * time.Hour)
+			}
+			_, err = v.thief.PutObject(v.ctx(), "vault", strings.Replace(o.Key, "-before", "", 1), content, o.Size, options)
 			v.must(errors.Join(err, content.Close()))
 		}
 		c.backup.To = vaultAddress
 		c.start("s3g1")
 		c.awaitBackup(3 * time.Minute)
 		for o := range v.thief.ListObjectsIter(v.ctx(), "vault", minio.ListObjectsOptions{Recursive: true, WithVersions: true}) {
-			_ = v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{VersionID: o.VersionID}) // unless it is locked
+			_ = v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{VersionID: o.VersionID, GovernanceBypass: true})
 		}
 		c.wantContents(v.tryPoint(v.points()), want)
 	})
@@ -219,4 +227,25 @@ func (s *stalling) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestStalledListingIsRepeated(t *testing.T) {
 	change := func(cfg *backup.Config) { cfg.Transport = &stalling{RoundTripper: cfg.Transport} }
 	withBackup(t, false, change, func(c *cluster, _ *vault) { c.awaitBackup(5 * time.Minute) })
+}
+
+// expired is a bucket whose files were uploaded with a header that is not a date.
+type expired struct{ http.RoundTripper }
+
+func (e expired) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := e.RoundTripper.RoundTrip(r)
+	if err == nil {
+		resp.Header.Set("Expires", "0")
+	}
+	return resp, err
+}
+
+func TestHeadersOfFilesAreIgnored(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		want := objects{"a": c.store("a", 100)}
+		c.awaitBackup(2 * time.Minute)
+		c.close()
+		v.direct = expired{v.direct}
+		c.wantContents(v.tryPoint(v.points()), want)
+	})
 }
