@@ -44,9 +44,7 @@ func (b *s3Bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 		if strings.HasPrefix(resp.Header.Get("Server"), "MinIO") || (notHex == nil && len(id) == sha256.Size) {
 			b.isMinIO.Store(true)
 		}
-	}
-	if err == nil { // whoever uploads a file chooses this header, and the library fails if it is not a date
-		resp.Header.Del("Expires")
+		resp.Header.Del("Expires") // whoever uploads a file chooses it, and the library fails if it is not a date
 	}
 	return resp, err
 }
