@@ -56,7 +56,7 @@ type Writer struct {
 
 	locks      bool        // the place has object lock
 	keyVersion string      // see backuppb.Point
-	locked     atomic.Bool // the newest point is, in this place
+	locked     atomic.Bool // this Writer has written a point with locks
 
 	catalog  *Catalog // all packs that the next point may use
 	unsaved  int      // how many packs at the end of the catalog are in no point yet

@@ -143,7 +143,7 @@ func (s *Server) backupHeader(tx *table.Txn) backup.Header {
 }
 
 // backupRoom returns how many bytes backups may use. The reserve of the disk and a quarter more stay free.
-// That is less than a datanode leaves, so a store that is full of objects can still be backed up.
+// A datanode leaves more, so a full store can still be backed up if its compressed metadata fit into the difference.
 func (s *Server) backupRoom() (uint64, error) {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
