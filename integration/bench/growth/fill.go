@@ -6,8 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
 	"sync/atomic"
+	"time"
 
+	"github.com/dustin/go-humanize"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/client"
@@ -17,6 +22,36 @@ import (
 
 // writers is the number of keys that are written concurrently. Large log entries are cheaper.
 const writers = 1024
+
+// storeWith returns the data directory of a store that has a number of keys. Unless an earlier run has left one in the
+// folder stores, it fills a copy of the store with have keys.
+func storeWith(ctx context.Context, stores string, have, keys int) (string, error) {
+	dir := filepath.Join(stores, strconv.Itoa(keys))
+	if _, err := os.Stat(dir); err == nil {
+		return dir, nil
+	}
+	unfinished := dir + ".unfinished"
+	if err := errors.Join(os.RemoveAll(unfinished), os.MkdirAll(stores, 0o755)); err != nil {
+		return "", err
+	}
+	if have > 0 {
+		if err := copyStore(ctx, filepath.Join(stores, strconv.Itoa(have)), unfinished); err != nil {
+			return "", err
+		}
+	}
+	if err := fill(ctx, unfinished, have, keys); err != nil {
+		return "", err
+	}
+	return dir, os.Rename(unfinished, dir)
+}
+
+// copyStore copies the data directory of a stopped store, with its hard links and the holes in its files.
+func copyStore(ctx context.Context, from, to string) error {
+	if output, err := exec.CommandContext(ctx, "cp", "-a", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	return nil
+}
 
 // fill adds empty objects until the bucket has all keys below to. It runs the store in this
 // process, because that needs neither HTTP nor the network.
@@ -38,6 +73,9 @@ func fill(ctx context.Context, dir string, from, to int) error {
 			for n := int(next.Add(1) - 1); n < to; n = int(next.Add(1) - 1) {
 				if err := putEmpty(ctx, c.Client(), keyName(n)); err != nil {
 					return err
+				}
+				if (n+1)%1_000_000 == 0 {
+					fmt.Fprintf(os.Stderr, "%s %s keys\n", time.Now().Format(time.TimeOnly), humanize.Comma(int64(n+1)))
 				}
 			}
 			return nil

@@ -50,23 +50,24 @@ func main() {
 	ozone := flag.String("ozone", "bin/ozone", "the ozone binary")
 	keys := flag.String("keys", "10000,100000,1000000,10000000,100000000", "numbers of keys, in ascending order")
 	length := flag.Duration("time", 3*time.Second, "length of each measurement; the median of three counts")
-	parent := flag.String("dir", "", "where the data goes (default: the directory for temporary files)")
+	dir := flag.String("dir", "", "a folder that keeps the stores, so that the next run need not fill them again")
 	plot := flag.String("plot", "", "SVG file to write")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, *ozone, *keys, *parent, *plot, *length); err != nil {
+	if err := run(ctx, *ozone, *keys, *dir, *plot, *length); err != nil {
 		fmt.Fprintln(os.Stderr, "growth:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, ozone, keys, parent, plot string, length time.Duration) error {
-	dir, err := os.MkdirTemp(parent, "growth-*")
-	if err != nil {
-		return err
+func run(ctx context.Context, ozone, keys, stores, plot string, length time.Duration) (err error) {
+	if stores == "" {
+		if stores, err = os.MkdirTemp("", "growth-*"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(stores)
 	}
-	defer os.RemoveAll(dir)
 	var sizes []size
 	for _, text := range strings.Split(keys, ",") {
 		s := size{}
@@ -77,7 +78,8 @@ func run(ctx context.Context, ozone, keys, parent, plot string, length time.Dura
 		if len(sizes) > 0 {
 			have = sizes[len(sizes)-1].keys
 		}
-		if err := fill(ctx, dir, have, s.keys); err != nil {
+		dir, err := storeWith(ctx, stores, have, s.keys)
+		if err != nil {
 			return fmt.Errorf("write %d keys: %w", s.keys, err)
 		}
 		if err := s.measure(ctx, ozone, dir, length); err != nil {
