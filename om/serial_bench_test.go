@@ -25,7 +25,8 @@ var (
 )
 
 // BenchmarkSerialTime reports the processor time of a commit that more cores cannot share: that of the goroutine that
-// applies the log, and that of badger's writer, for which it waits. Run it with -benchtime 1x.
+// applies the log, or that of writing the rows into badger, whichever is more. The two run at the same time. Run it with
+// -benchtime 1x.
 func BenchmarkSerialTime(b *testing.B) {
 	g := &benchGateway{benchOM: newBenchOM(b, 24*time.Hour), running: map[uint64]bool{}, low: 1}
 	b.Run("new", func(b *testing.B) { g.profile(b, "new", *serialKeys) })
@@ -88,8 +89,8 @@ func (g *benchGateway) profile(b *testing.B, name string, n int) {
 		us, _ := strconv.ParseFloat(string(line[1]), 64) // it has only digits
 		return us / float64(n)
 	}
-	apply, writer := within("runFSM"), within("writeRequests")
+	apply, writer := within("runFSM"), within("storeRows")+within("writeRequests")
 	b.ReportMetric(apply, "apply-us/key")
 	b.ReportMetric(writer, "writer-us/key")
-	b.ReportMetric(apply+writer, "serial-us/key")
+	b.ReportMetric(max(apply, writer), "serial-us/key")
 }

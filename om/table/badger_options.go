@@ -12,11 +12,6 @@ import (
 // log, which is never garbage collected.
 const MaxValue = 1<<20 - 64
 
-// maxIndexes limits the memory for the indexes and bloom filters of tables, about 6 bytes for each
-// object. 512 MiB are enough for 80 million objects. With less, badger loads indexes again and again: with
-// ten million objects and 16 MiB, a PUT took five times the processor time.
-const maxIndexes = 512 << 20
-
 // Options of Open and Import.
 type Options struct {
 	Log zerolog.Logger
@@ -33,7 +28,7 @@ type Options struct {
 
 // badgerOptions returns the options of badger. They were chosen by measurements: no compression
 // (reads are 1.3 times as fast, and blocks come directly from the page cache, so there is no block
-// cache), few and small memtables to save memory, and a check of the block's checksum on every
+// cache; so do the indexes), few and small memtables to save memory, and a check of the block's checksum on every
 // read.
 func badgerOptions(dir string, o Options) badger.Options {
 	size := o.MemTableSize
@@ -46,7 +41,6 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithNumVersionsToKeep(1).
 		WithCompression(badgeropts.None).
 		WithBlockCacheSize(0).
-		WithIndexCacheSize(maxIndexes).
 		WithMemTableSize(size).
 		WithBaseTableSize(1 << 20).
 		WithNumMemtables(2).

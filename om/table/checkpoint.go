@@ -72,12 +72,15 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 		return 0, 0, db.failed
 	}
 	db.mu.Lock()
-	p, durable := db.applied, db.durable
+	p, durable, write := db.applied, db.durable, db.behind
 	db.mu.Unlock()
 	if p == durable {
 		return p.index, p.term, nil
 	}
-	if err = db.syncFiles(); err == nil {
+	if err = write.wait(); err == nil {
+		err = db.syncFiles()
+	}
+	if err == nil {
 		err = writeCheckpoint(db.dir, p, db.sync)
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ func entry(tx *Txn, i uint64) {
 	Extra.Put(tx, key, fmt.Append(nil, i))
 }
 
-// apply commits the entries up to `to` in batches of n.
+// apply commits the entries up to `to` in batches of n, and waits until their rows are in the files.
 func apply(t *testing.T, db *DB, to, n uint64) {
 	t.Helper()
 	for at, _ := db.Applied(); at < to; at, _ = db.Applied() {
@@ -29,7 +29,7 @@ func apply(t *testing.T, db *DB, to, n uint64) {
 		for i := at + 1; i <= end; i++ {
 			entry(tx, i)
 		}
-		if err := tx.Commit(end, 1); err != nil {
+		if err := errors.Join(tx.Commit(end, 1), db.awaitWrite()); err != nil {
 			t.Fatal(err)
 		}
 	}

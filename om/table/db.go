@@ -35,7 +35,8 @@ type DB struct {
 	writer   sync.Mutex              // held by the Update transaction
 	hot      *hotRows
 	gaps     gaps
-	slowSeek time.Duration // tests change it
+	slowSeek time.Duration                                                  // tests change it
+	store    func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
 
 	unverified *unverified // nil if all tables were verified
 	corrupt    atomic.Pointer[error]
@@ -49,6 +50,7 @@ type DB struct {
 	durable position
 	views   map[uint64]int // open views by index
 	paused  chan struct{}  // if not nil, new views wait until it is closed
+	behind  *pendingWrite  // the commit at applied, until badger has all its rows
 }
 
 // Open opens or creates the database in dir. It completes or undoes an interrupted Replace,
@@ -92,6 +94,7 @@ func Open(dir string, o Options) (*DB, error) {
 		hot:      newHotRows(checkpoint.index),
 		gaps:     gaps{index: checkpoint.index},
 		slowSeek: slowSeek,
+		store:    storeRows,
 
 		options:    badgerOptions(dir, o),
 		unverified: later,
@@ -134,8 +137,8 @@ func (db *DB) checkCheckpoint() error {
 
 // Close makes a Barrier and closes the database. The caller must discard all transactions first.
 func (db *DB) Close() error {
-	var err error
-	if !db.ro {
+	err := db.awaitWrite()
+	if err == nil && !db.ro {
 		_, _, err = db.Barrier()
 	}
 	if db.unverified != nil && db.damage() == nil {
@@ -153,7 +156,10 @@ func (db *DB) Applied() (index, term uint64) {
 
 // Newest returns the highest index of any row, including rows after the checkpoint, which are invisible
 // until they are applied again. The raft log must reach this index.
-func (db *DB) Newest() uint64 { return db.b.MaxVersion() }
+func (db *DB) Newest() uint64 {
+	index, _ := db.Applied()
+	return max(index, db.b.MaxVersion())
+}
 
 // Size returns the bytes of badger's tables. That leaves out the newest rows, which are in memory.
 func (db *DB) Size() (bytes uint64) {
@@ -177,7 +183,10 @@ func (db *DB) View() *Txn {
 	}
 	at := db.applied.index
 	db.views[at]++
-	return &Txn{db: db, index: at, b: db.b.NewTransactionAt(at, false), unverified: db.unverified, err: db.damage()}
+	return &Txn{
+		db: db, index: at, b: db.b.NewTransactionAt(at, false), behind: db.behind,
+		unverified: db.unverified, err: db.damage(),
+	}
 }
 
 // Update returns a transaction that can write. Its reads see the applied state and its own writes.
@@ -207,45 +216,6 @@ func (db *DB) discard() {
 		low = min(low, at)
 	}
 	db.b.SetDiscardTs(low)
-}
-
-// write commits rows at p.index, the applied row last. It may use several badger transactions with
-// the same timestamp. This is safe, because there are no reads at this timestamp before db.applied
-// changes, and after a crash the database returns to the checkpoint.
-func (db *DB) write(rows map[string][]byte, p position) error {
-	b := db.b.NewTransactionAt(p.index, true)
-	defer func() { b.Discard() }()
-	put := func(key, value []byte) error {
-		if value == nil {
-			return b.Delete(key)
-		}
-		return b.Set(key, value)
-	}
-	rows[string(prefixApplied)] = applied(p)
-	last := string(prefixApplied)
-	each := func(key string, value []byte) error {
-		err := put([]byte(key), value)
-		if errors.Is(err, badger.ErrTxnTooBig) {
-			if err := b.CommitAt(p.index, nil); err != nil {
-				return err
-			}
-			b = db.b.NewTransactionAt(p.index, true)
-			err = put([]byte(key), value)
-		}
-		return err
-	}
-	for key, value := range rows {
-		if key == last {
-			continue
-		}
-		if err := each(key, value); err != nil {
-			return err
-		}
-	}
-	if err := each(last, rows[last]); err != nil {
-		return err
-	}
-	return b.CommitAt(p.index, nil)
 }
 
 func applied(p position) []byte {

@@ -35,6 +35,7 @@ const (
 // Only one row is in memory at a time. badger silently leaves out the rows of a damaged block, so the stream gets its
 // end only after the tables have been verified.
 func (t *Txn) Export(w io.Writer) error {
+	t.Fail(t.behind.wait())
 	p, err := t.appliedRow()
 	if err != nil {
 		return err

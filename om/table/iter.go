@@ -29,8 +29,15 @@ func (t *Txn) iter(table byte, prefix []byte) *Iter { return t.iterSince(table, 
 // iterSince leaves out the rows that have not been written since an index.
 func (t *Txn) iterSince(table byte, prefix []byte, index uint64) *Iter {
 	full := append([]byte{table}, prefix...)
+	own := t.names(string(full))
+	if t.writes == nil {
+		t.Fail(t.behind.wait()) // gaps and SinceTs describe what badger has
+	} else if t.behind != nil {
+		own = append(own, t.behind.names(string(full))...)
+	}
+	slices.Sort(own)
 	opts := badger.IteratorOptions{Prefix: full, SinceTs: index}
-	return &Iter{t: t, table: table, prefix: full, it: t.b.NewIterator(opts), own: t.buffered(string(full))}
+	return &Iter{t: t, table: table, prefix: full, it: t.b.NewIterator(opts), own: slices.Compact(own)}
 }
 
 // WrittenSince returns the rows of a view that were written after an index, and perhaps older ones. It reads only the
@@ -104,7 +111,7 @@ func (i *Iter) settle() bool {
 				i.it.Next()
 			}
 		}
-		if value := i.t.writes[own]; value != nil {
+		if value, _ := i.t.unstored(own); value != nil {
 			i.ok, i.value, i.current = true, value, []byte(own)
 			return true
 		}

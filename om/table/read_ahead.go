@@ -11,8 +11,8 @@ import "maps"
 func (t *Txn) ReadAhead(read func(view *Txn)) (wait func()) {
 	// DB.View would wait for StartCompactions, which waits for t.
 	view := &Txn{
-		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), unverified: t.unverified,
-		reads: make(map[string][]byte, usualReadAhead), done: true,
+		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), behind: t.behind,
+		unverified: t.unverified, reads: make(map[string][]byte, usualReadAhead), done: true,
 	}
 	done := make(chan struct{})
 	go func() {

@@ -38,6 +38,9 @@ func closed(t testing.TB, db *DB) {
 	}
 }
 
+// abandon closes badger without a barrier, when it has all rows.
+func abandon(db *DB) error { return errors.Join(db.awaitWrite(), db.b.Close()) }
+
 // set commits one row at index.
 func set(t testing.TB, db *DB, index uint64, key, value string) {
 	t.Helper()
@@ -91,7 +94,7 @@ func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 	}
 	set(t, db, 2, "a", "2")
 	set(t, db, 3, "b", "3")
-	if err := db.b.Close(); err != nil { // without a barrier, like a killed process
+	if err := abandon(db); err != nil { // without a barrier, like a killed process
 		t.Fatal(err)
 	}
 	db = open(t, dir)
@@ -119,7 +122,7 @@ func TestWithoutCheckpointNothingIsApplied(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir)
 	set(t, db, 5, "a", "1")
-	if err := db.b.Close(); err != nil {
+	if err := abandon(db); err != nil {
 		t.Fatal(err)
 	}
 	db = open(t, dir)
@@ -135,7 +138,7 @@ func TestDeleteIsWrittenThrough(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir)
 	set(t, db, 1, "a", "1") // entry 2 would remove it
-	if err := db.b.Close(); err != nil {
+	if err := abandon(db); err != nil {
 		t.Fatal(err)
 	}
 	db = open(t, dir)
@@ -212,7 +215,7 @@ func TestDamagedTableIsRefused(t *testing.T) {
 			}
 			db, err := Open(dir, small())
 			if err == nil {
-				_ = db.b.Close()
+				_ = abandon(db)
 				t.Errorf("byte %d of %d: the damage went unnoticed", at, len(whole))
 			} else if !errors.Is(err, ErrCorrupt) {
 				t.Errorf("byte %d: %v is not ErrCorrupt", at, err)
@@ -249,7 +252,7 @@ func TestVerify(t *testing.T) {
 	}
 	closed(t, db)
 	db = open(t, dir)
-	defer db.b.Close()
+	defer abandon(db)
 	if err := db.Verify(db.Files()...); err != nil {
 		t.Fatal(err)
 	}

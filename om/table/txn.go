@@ -28,21 +28,27 @@ type Txn struct {
 	db     *DB
 	b      *badger.Txn
 	index  uint64
-	writes map[string][]byte // nil value: deleted; nil map: a view
-	reads  map[string][]byte // of Update: rows that were read from badger; nil value: no such row
-	// The requests of a batch often read the same rows. Body rows are not in reads, because they
-	// are large and read only once.
-	versions map[string][]string        // names of buffered version rows, by VersionsKey with the table's byte
-	decoded  map[decodedName]decodedRow // of Update: the rows of Decoded tables that were read or changed
-	pieces   *[2]ompb.KeyInfo           // KeyTable.put uses them for one row after the other
-	size     int
-	err      error
-	done     bool
+	buffer               // its maps are nil in a view
+	behind *pendingWrite // the commit at index, if badger did not have all its rows when the transaction began
+	// reads has the rows that Update has read from badger, because the requests of a batch often read the same ones.
+	// nil value: no such row. Body rows are left out, because they are large and read only once.
+	reads   map[string][]byte
+	decoded map[decodedName]decodedRow // of Update: the rows of Decoded tables that were read or changed
+	pieces  *[2]ompb.KeyInfo           // KeyTable.put uses them for one row after the other
+	size    int
+	err     error
+	done    bool
 
 	unverified *unverified // see intact
 
 	entry   entryCounters
 	changes []*ompb.EventInfo
+}
+
+// buffer holds the writes of a transaction.
+type buffer struct {
+	writes   map[string][]byte   // nil value: deleted
+	versions map[string][]string // names of the version rows in writes, by VersionsKey with the table's byte
 }
 
 // Scratch returns a transaction on top of a view that can write, but not commit. It ends with the view, and does not
@@ -125,9 +131,9 @@ func (t *Txn) NoteChange(e *ompb.EventInfo) { t.changes = append(t.changes, e) }
 // Changes returns the changes of objects in this transaction, for clients that listen to them.
 func (t *Txn) Changes() []*ompb.EventInfo { return t.changes }
 
-// Commit writes everything at the timestamp index, which becomes the applied index. It must be
-// higher than the current one. Commit always ends the transaction. After an error, the DB must be
-// closed and reopened, because some rows may already be in the files.
+// Commit makes the writes the state at index, which becomes the applied index. It must be higher than the current one.
+// badger receives the rows in the background; if that fails, the next Commit or Barrier returns the error. Commit
+// always ends the transaction. After an error, the DB must be closed and reopened.
 func (t *Txn) Commit(index, term uint64) error {
 	defer t.Discard()
 	switch {
@@ -143,15 +149,12 @@ func (t *Txn) Commit(index, term uint64) error {
 	if t.writeDecoded(); t.err != nil {
 		return t.err
 	}
-	p := position{index, term}
-	if err := t.db.write(t.writes, p); err != nil {
-		return fmt.Errorf("commit at index %d: %w", index, err)
+	if err := t.behind.wait(); err != nil {
+		return err
 	}
-	t.db.hot.commit(t.writes, index)
-	t.db.gaps.commit(t.writes, index)
-	t.db.mu.Lock()
-	t.db.applied = p
-	t.db.mu.Unlock()
+	p := position{index, term}
+	t.writes[string(prefixApplied)] = applied(p)
+	t.db.publish(t.buffer, p)
 	return nil
 }
 
@@ -174,7 +177,7 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 	if t.err != nil {
 		return false
 	}
-	if value, ok := t.writes[string(key)]; ok {
+	if value, ok := t.unstored(string(key)); ok {
 		return t.found(key, value, f)
 	}
 	if isHot(key[0]) {
@@ -197,6 +200,14 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 		t.Fail(fmt.Errorf("read row %q: %w", key, err))
 	}
 	return t.err == nil
+}
+
+// unstored returns a row that this transaction or the pending write has changed. value is nil if it was deleted.
+func (t *Txn) unstored(key string) (value []byte, ok bool) {
+	if value, ok = t.writes[key]; !ok && t.behind != nil {
+		value, ok = t.behind.writes[key]
+	}
+	return value, ok
 }
 
 // getHot is get for rows of hotTables that have no buffered write.
@@ -304,21 +315,18 @@ func (t *Txn) noteVersion(row string) {
 	t.versions[of] = append(t.versions[of], row)
 }
 
-// buffered returns the names of buffered rows under a prefix, sorted.
-func (t *Txn) buffered(prefix string) []string {
-	var names []string
+// names returns the names of the buffered rows under a prefix, in any order.
+func (b buffer) names(prefix string) (names []string) {
 	const shortest = 1 + 8 + 1 + 2 // of VersionsKey
 	if prefix[0] == versionRows && len(prefix) >= shortest && strings.HasSuffix(prefix, "\x00\x01") {
 		// This is a complete VersionsKey, because esc(s) contains these two bytes only at its end.
-		names = slices.Clone(t.versions[prefix])
-	} else {
-		for key := range t.writes {
-			if strings.HasPrefix(key, prefix) {
-				names = append(names, key)
-			}
+		return slices.Clone(b.versions[prefix])
+	}
+	for key := range b.writes {
+		if strings.HasPrefix(key, prefix) {
+			names = append(names, key)
 		}
 	}
-	slices.Sort(names)
 	return names
 }
 

@@ -135,7 +135,7 @@ func (db *DB) StartCompactions() error {
 	}
 	db.barrier.Lock()
 	defer db.barrier.Unlock()
-	if err := db.damage(); err != nil || db.unverified == nil {
+	if err := errors.Join(db.awaitWrite(), db.damage()); err != nil || db.unverified == nil {
 		return err
 	}
 	err := errors.Join(db.b.Close(), db.unverified.close())

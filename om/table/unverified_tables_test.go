@@ -202,7 +202,7 @@ func TestCompactionsBeginUnderLoad(t *testing.T) {
 func TestCrashBeforeVerification(t *testing.T) {
 	dir, _ := layered(t)
 	db := openUnverifiedDB(t, dir)
-	if err := errors.Join(db.b.Close(), db.unverified.close()); err != nil {
+	if err := errors.Join(abandon(db), db.unverified.close()); err != nil {
 		t.Fatal(err)
 	}
 	db, err := Open(dir, verifyingLater())
