@@ -153,8 +153,9 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 // of each, so that what is left of a chain can be restored.
 func (w *Writer) pruneChains(ctx context.Context, points []Point, limit stamp) ([]Point, error) {
 	var base Point
-	for _, p := range points {
-		if p.IsBase() && p.chain.start < limit && p.chain.start <= w.last.chain.start && p.Time.After(base.Time) {
+	for _, p := range slices.Backward(points) {
+		if p.IsBase() && p.chain.start < limit && p.chain.start <= w.last.chain.start && p.Time.After(base.Time) &&
+			w.decrypts(ctx, p) {
 			base = p
 		}
 	}

@@ -40,8 +40,9 @@ const (
 	maxUnavailable = 8
 )
 
-func newName(folder string, c chain) string {
-	return folder + string(c.start) + "/" + strings.ToLower(rand.Text())
+// newName names a file for a point. With the number in it, one short listing finds all packs of a round.
+func newName(folder string, p Point) string {
+	return fmt.Sprintf("%s%s/%d-%s", folder, p.chain.start, p.number, strings.ToLower(rand.Text()))
 }
 
 // wanted is a piece that the backup lacks.
@@ -72,7 +73,7 @@ func (c *Catalog) lacking(pages []ombackup.BlockPage, retired map[*backuppb.Pack
 // sending is the part of a round that sends blocks.
 type sending struct {
 	*Writer
-	chain chain
+	point Point
 
 	// Packers take turns to fill. Otherwise they fall into step, and the link is idle while all of them read.
 	filling ticks.Mutex
@@ -87,9 +88,9 @@ type sending struct {
 }
 
 // sendBlocks adds packs to the catalog until it has all blocks of the pages, but for lost ones if the round allows it.
-func (w *Writer) sendBlocks(ctx context.Context, r round, c chain, pages []ombackup.BlockPage,
+func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
-	s, lacking := &sending{Writer: w, chain: c, savedAt: time.Now()}, w.catalog.lacking(pages, retired)
+	s, lacking := &sending{Writer: w, point: p, savedAt: time.Now()}, w.catalog.lacking(pages, retired)
 	defer w.keepBlocks(ctx, lacking, time.Duration(r.KeptNs))()
 	g, running := errgroup.WithContext(ctx)
 	plans := make(chan []wanted)
@@ -207,7 +208,7 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	}
 	reading.Wait()
 	s.filling.Unlock()
-	pack, count := &backuppb.Pack{Name: newName(packsFolder, s.chain)}, 0
+	pack, count := &backuppb.Pack{Name: newName(packsFolder, s.point)}, 0
 	for i, p := range plan {
 		if places[i] != nil {
 			copy(data[pack.Size:], places[i]) // closes the gaps
@@ -264,7 +265,7 @@ func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 		s.mu.Unlock()
 		return nil
 	}
-	name, file := newName(progressFolder, s.chain), &backuppb.Point{Packs: s.packs[s.saved:]}
+	name, file := newName(progressFolder, s.point), &backuppb.Point{Packs: s.packs[s.saved:]}
 	s.saved, s.savedAt, s.progress = len(s.packs), time.Now(), append(s.progress, name)
 	s.mu.Unlock()
 	return writePoint(ctx, s.at, name, file, time.Time{})

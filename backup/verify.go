@@ -63,7 +63,7 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.Shared = w.isShared(points)
+	c.Shared = w.isShared(ctx, points)
 	if newest == nil || newest.Name() != w.last.Name() { // it is damaged, or somebody has run "ozone backup run"
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == w.last.Name() })
 		if newest, err = nil, fmt.Errorf("%s/%s is %w", w.at, w.last.Name(), place.ErrDamaged); own >= 0 {
@@ -96,7 +96,10 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		return c, hidden
 	}
 	if points, err = w.prune(ctx, points, files); err == nil {
-		w.verified, c.Oldest, c.Pruned = time.Now(), points[0].Time, len(files)
+		w.verified, c.Pruned = time.Now(), len(files)
+		if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && w.decrypts(ctx, p) }); i >= 0 {
+			c.Oldest = points[i].Time
+		}
 		if !w.failed {
 			w.checkPause = 0
 		}
@@ -108,15 +111,22 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 const strayPoints = 2
 
 // isShared looks for new points of others. Bases do not count, because "ozone backup run" makes them.
-func (w *Writer) isShared(points []Point) bool {
-	before := w.foreign
+func (w *Writer) isShared(ctx context.Context, points []Point) bool {
+	limit := max(w.foreign, strayPoints)
 	for _, p := range points {
-		if !w.chains[p.chain] && !p.IsBase() && p.Time.After(w.watched) && p.Time.Before(w.checked) {
+		if !w.chains[p.chain] && !p.IsBase() && p.Time.After(w.watched) && p.Time.Before(w.checked) &&
+			w.foreign <= limit && w.decrypts(ctx, p) {
 			w.foreign++
 		}
 	}
 	w.watched = w.checked
-	return w.foreign > max(before, strayPoints)
+	return w.foreign > limit
+}
+
+// decrypts reports whether a point is known to be more than a name, which anybody with the bucket's key can add.
+func (w *Writer) decrypts(ctx context.Context, p Point) bool {
+	_, err := w.at.Read(ctx, p.Name(), p.size, 0)
+	return err == nil
 }
 
 func sortedErrors(byName map[string]error) (all []error) {
@@ -151,6 +161,7 @@ func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
 type Verdict struct {
 	Intact, Broken []Point
 	Damage         []error // of files; a point is also broken if it lacks blocks that the store could not read
+	Junk           []error // of files that have the name of a point, but cannot have been one
 	Bytes          uint64  // that were read
 }
 
@@ -160,10 +171,17 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 	if err != nil {
 		return v, err
 	}
-	_, junk, err := Genuine(ctx, at, points)
+	genuine, junk, err := Genuine(ctx, at, points)
 	if err != nil {
 		return v, err
 	}
+	points = slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
+		foreign := junk[p] != nil && !p.fitsAmong(genuine)
+		if foreign {
+			v.Junk = append(v.Junk, junk[p])
+		}
+		return foreign
+	})
 	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
 	for c, p := range chainEnds(points) {
 		l, err := load(ctx, at, points, p)

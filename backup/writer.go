@@ -197,7 +197,7 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 	r := round{state, acceptLost}
 	if w.retryLost(ctx); w.failed { // while rounds keep failing, they must not fill the place with metadata
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
-			_, err := w.sendBlocks(ctx, r, w.next(h).chain, blocks, nil)
+			_, err := w.sendBlocks(ctx, r, w.next(h), blocks, nil)
 			return err
 		})
 		if err != nil {
@@ -224,24 +224,18 @@ func (w *Writer) withChanges(ctx context.Context,
 		return err
 	}
 	defer stream.Close()
-	if err := w.at.CheckSameBucket(ctx); err != nil {
-		return err
-	}
 	in := bufio.NewReader(stream)
 	blocks, err := ombackup.ReadBlocks(in)
 	if err != nil {
 		return err
 	}
-	if err := f(h, blocks, in); err != nil {
-		return err
-	}
-	return w.at.CheckSameBucket(ctx)
+	return f(h, blocks, in)
 }
 
 func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
 	metadata io.Reader) error {
 	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
-	size, err := w.writeMetadata(ctx, point.chain, file, metadata)
+	size, err := w.writeMetadata(ctx, point, file, metadata)
 	if err != nil {
 		return err
 	}
@@ -257,7 +251,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	}
 	// A block that cannot be read may be in a retired pack. The round after a failure retires none that has one.
 	r.acceptLost = r.acceptLost && w.failed
-	lost, err := w.sendBlocks(ctx, r, point.chain, blocks, retired)
+	lost, err := w.sendBlocks(ctx, r, point, blocks, retired)
 	if err != nil {
 		return err
 	}
@@ -275,8 +269,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		}
 		file.KeepNs, file.KeyVersion = int64(w.keep), w.keyVersion
 	}
-	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
-	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
+	if err := w.commit(ctx, point, file); err != nil {
 		return err
 	}
 	w.last, w.header, w.catalog, w.excess, w.unsaved, w.lost = point, h, catalog, excess, 0, lost
@@ -284,6 +277,18 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	w.locked.Store(w.locks)
 	w.removeProgress(ctx)
 	return nil
+}
+
+// commit writes a point, and makes sure that the place has not lost anything that it needs meanwhile.
+func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
+	if err := w.at.CheckSame(ctx); err != nil { // looks for the point before
+		return err
+	}
+	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
+	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
+		return err
+	}
+	return w.at.CheckSame(ctx) // looks for the packs since then
 }
 
 // fetch asks for the changes since the last point, or for a base if one is due. om may answer with a base anyway.
@@ -321,8 +326,8 @@ func (w *Writer) next(h ombackup.Header) Point {
 }
 
 // writeMetadata stores the rest of om's stream, and returns its compressed size.
-func (w *Writer) writeMetadata(ctx context.Context, c chain, file *backuppb.Point, from io.Reader) (int64, error) {
-	out := &metadataWriter{ctx: ctx, w: w, chain: c, file: file}
+func (w *Writer) writeMetadata(ctx context.Context, p Point, file *backuppb.Point, from io.Reader) (int64, error) {
+	out := &metadataWriter{ctx: ctx, w: w, point: p, file: file}
 	z, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithZeroFrames(true))
 	if err != nil {
@@ -339,7 +344,7 @@ func (w *Writer) writeMetadata(ctx context.Context, c chain, file *backuppb.Poin
 type metadataWriter struct {
 	ctx   context.Context
 	w     *Writer
-	chain chain
+	point Point
 	file  *backuppb.Point
 	size  int64
 }
@@ -354,7 +359,7 @@ func (m *metadataWriter) Write(b []byte) (int, error) {
 
 func (m *metadataWriter) flush() error {
 	data := m.file.MetadataEnd
-	f := &backuppb.Pack{Name: newName(packsFolder, m.chain), Size: uint64(len(data))}
+	f := &backuppb.Pack{Name: newName(packsFolder, m.point), Size: uint64(len(data))}
 	m.file.Metadata, m.file.MetadataEnd = append(m.file.Metadata, f), nil
 	return m.w.at.Write(m.ctx, f.Name, data, m.w.lockUntil())
 }

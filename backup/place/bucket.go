@@ -31,8 +31,7 @@ type s3Bucket struct {
 	bucket, prefix string // the prefix is "" or ends with a slash
 	attacked       time.Time
 	transport      http.RoundTripper
-	isMinIO        atomic.Bool             // known after the first response
-	lastPut        atomic.Pointer[version] // apart from temporary files; only its name and id are known
+	isMinIO        atomic.Bool // known after the first response
 }
 
 // RoundTrip sends a request, and recognizes MinIO. Proxies often replace the name of the server, but not its id of the
@@ -80,7 +79,7 @@ func (b *s3Bucket) address(key string) string {
 	return b.s3.EndpointURL().String() + "/" + b.bucket + "/" + key
 }
 
-func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
+func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil time.Time) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	o := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true}
@@ -88,10 +87,7 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 		o.Mode, o.RetainUntilDate = minio.Compliance, lockUntil
 	}
 	stored, err := b.s3.PutObject(ctx, b.bucket, b.prefix+name, bytes.NewReader(data), int64(len(data)), o)
-	if err == nil && !strings.HasPrefix(name, Temporary) {
-		b.lastPut.Store(&version{name: name, id: stored.VersionID})
-	}
-	return err
+	return stored.VersionID, err
 }
 
 func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {

@@ -52,9 +52,8 @@ func unlessHanging[T any](ctx context.Context, op func() (T, error)) (none T, _ 
 	}
 }
 
-func (f folder) put(ctx context.Context, name string, data []byte, _ time.Time) error {
-	_, err := unlessHanging(ctx, func() (any, error) { return nil, f.write(name, data) })
-	return err
+func (f folder) put(ctx context.Context, name string, data []byte, _ time.Time) (string, error) {
+	return unlessHanging(ctx, func() (string, error) { return "", f.write(name, data) })
 }
 
 func (f folder) write(name string, data []byte) error {

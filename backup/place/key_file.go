@@ -31,10 +31,6 @@ const (
 	likelyKeys = 8
 )
 
-// ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or the file that
-// was written last.
-var ErrSwapped = errors.New("does not have the same files as before: was it emptied or put back, or its disk swapped?")
-
 func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
 }
@@ -111,7 +107,7 @@ func (p *Place) writeKey(ctx context.Context, names ...string) error {
 			until = time.Now().Add(7 * 24 * time.Hour)
 		}
 		if err == nil {
-			err = p.files.put(ctx, name, p.keyFile, until)
+			_, err = p.files.put(ctx, name, p.keyFile, until)
 		}
 		if err != nil {
 			return p.explain("write", name, err)
@@ -144,24 +140,11 @@ func (p *Place) checkThere(ctx context.Context) error {
 	case err != nil:
 		return err
 	case len(bad) < 2:
-		return p.checkSameDisk(ctx)
+		return p.lookForDue(ctx)
 	case empty:
 		return p.notThere()
 	}
 	return fmt.Errorf("%s %w", p, ErrSwapped)
-}
-
-// checkSameDisk notices that a copy of the disk has taken its place.
-func (p *Place) checkSameDisk(ctx context.Context) error {
-	name := p.written.Load()
-	if name == nil || !p.OnDisk() {
-		return nil
-	}
-	_, err := p.files.get(ctx, *name, "", 0, 1)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s %w", p, ErrSwapped)
-	}
-	return p.explain("read", *name, err)
 }
 
 // MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
@@ -171,7 +154,7 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 	if err == nil && len(bad) == 2 {
 		_, err = p.ReadAll(ctx, witness, 0)
 	} else if err == nil {
-		err = p.checkSameDisk(ctx)
+		err = p.lookForDue(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -182,32 +165,6 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 // LockKey extends the lock of the key files.
 func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 	return errors.Join(p.Lock(ctx, keyFile, until), p.Lock(ctx, keyCopy, until))
-}
-
-// Expect names a file for the next CheckSameBucket to look for.
-func (p *Place) Expect(name string) { p.expected.Store(&version{name: name}) }
-
-// CheckSameBucket fails with ErrSwapped if a bucket lacks the version that was the last one written at the previous
-// call. Then it has been emptied, or put back to a snapshot, or the address leads to a copy.
-func (p *Place) CheckSameBucket(ctx context.Context) error {
-	b, ok := p.files.(*s3Bucket)
-	if !ok {
-		return nil
-	}
-	want, next := p.expected.Load(), b.lastPut.Load()
-	if want != nil {
-		versions, err := p.versions(ctx, want.name)
-		if err != nil {
-			return p.explain("list", want.name, err)
-		}
-		// Some stores have no ids, and others do not list them.
-		same := func(v version) bool { return want.id == "" || v.id == "" || v.id == want.id }
-		if !slices.ContainsFunc(versions, same) {
-			return fmt.Errorf("%s is %w, so %s %w", want.name, ErrDamaged, p, ErrSwapped)
-		}
-	}
-	p.expected.Store(cmp.Or(next, want))
-	return nil
 }
 
 // KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy

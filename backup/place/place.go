@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -29,8 +28,8 @@ var ErrNotThere = errors.New("there is no backup")
 // storage is a folder or a bucket. Names have slashes. A missing file is fs.ErrNotExist.
 type storage interface {
 	fmt.Stringer // without credentials
-	// put returns when the file is on stable storage. lockUntil may be zero.
-	put(ctx context.Context, name string, data []byte, lockUntil time.Time) error
+	// put returns the id of the version when it is on stable storage. lockUntil may be zero.
+	put(ctx context.Context, name string, data []byte, lockUntil time.Time) (string, error)
 	// get returns up to n bytes of a version; "" is the current one.
 	get(ctx context.Context, name, versionID string, off, n int64) ([]byte, error)
 	// list returns the versions of the files whose names begin with a prefix, also void ones.
@@ -69,11 +68,9 @@ type Options struct {
 // Place is a backup whose key is known. It is safe for concurrent use.
 type Place struct {
 	files   storage
-	keys    [][]byte               // the first is used for writing; see readKeys
-	keyFile []byte                 // the content of the file with the first
-	written atomic.Pointer[string] // the name of the last file; it tells a disk from a copy of it
-
-	expected atomic.Pointer[version] // see CheckSameBucket
+	keys    [][]byte // the first is used for writing; see readKeys
+	keyFile []byte   // the content of the file with the first
+	written witnesses
 }
 
 // String returns the address without credentials.
@@ -150,9 +147,11 @@ func (p *Place) Write(ctx context.Context, name string, data []byte, lockUntil t
 			return err
 		}
 	}
-	err := p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil)
+	id, err := p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil)
 	if err == nil && !strings.HasPrefix(name, Temporary) {
-		p.written.Store(&name)
+		p.written.mu.Lock()
+		defer p.written.mu.Unlock()
+		p.written.next = append(p.written.next, version{name: name, id: id})
 	}
 	return p.explain("write", name, err)
 }

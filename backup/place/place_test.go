@@ -95,6 +95,7 @@ func TestKeyFiles(t *testing.T) {
 	p, err := Open(t.Context(), o, true)
 	must(t, err)
 	must(t, p.Write(t.Context(), "a/file", []byte("x"), time.Time{}))
+	must(t, p.CheckSame(t.Context()))
 	for _, damaged := range [][]string{nil, {"key"}, {"key.copy"}, {"key", "key.copy"}} {
 		for _, name := range damaged {
 			must(t, os.WriteFile(dir+"/usb/"+name, []byte("rot"), 0o600))

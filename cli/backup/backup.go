@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -36,10 +37,10 @@ A store that is started with OZONE_BACKUP_TO=PLACE adds a point to its backup ev
 		newResumeCommand(s), newForgetCommand(s))
 }
 
-// failed gives a code to an error of package backup.
+// failed gives a code to an error of package backup, unless it begins with one.
 func failed(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || strings.HasPrefix(err.Error(), string(ozerr.CodeOf(err))+" ") {
+		return err
 	}
 	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
 }
@@ -158,8 +159,11 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 			if bar.Close(); err != nil {
 				return failed(err)
 			}
+			for _, junk := range v.Junk {
+				fmt.Fprintf(s.Err, "Warning: %v, but was never a point of this backup. Who else writes there?\n", junk)
+			}
 			if len(v.Broken) == 0 {
-				return s.Printf("%s can be restored; %s were read.\n", english.Plural(len(points), "point", ""),
+				return s.Printf("%s can be restored; %s were read.\n", english.Plural(len(v.Intact), "point", ""),
 					humanize.IBytes(v.Bytes))
 			}
 			for _, damage := range v.Damage {
@@ -175,7 +179,7 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 				advice = `They lack objects that the store could not read: see "ozone admin container report"`
 			}
 			return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. %s",
-				len(v.Broken), len(points), cmp.Or(newest, "none"), advice)
+				len(v.Broken), len(v.Broken)+len(v.Intact), cmp.Or(newest, "none"), advice)
 		},
 	}
 }

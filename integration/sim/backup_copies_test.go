@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -167,6 +171,93 @@ func TestBucketIsPutBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPackIsLostBeforeItsPoint puts the bucket back to a snapshot from the middle of a round, just before the point.
+func TestPackIsLostBeforeItsPoint(t *testing.T) {
+	var call atomic.Pointer[func(*http.Request)]
+	change := func(cfg *backup.Config) { cfg.Transport, cfg.PackSize = onRequest{cfg.Transport, &call}, 300<<10 }
+	withBackup(t, false, change, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		time.Sleep(2 * time.Minute) // for the first check
+		var last atomic.Value
+		call.Store(new(func(r *http.Request) {
+			if key := strings.TrimPrefix(r.URL.Path, "/vault/"); strings.Contains(key, "/packs/") {
+				last.Store(key)
+			} else if r.Method == http.MethodPut && last.Load() != nil && call.Swap(nil) != nil {
+				v.must(v.thief.RemoveObject(v.ctx(), "vault", last.Load().(string), minio.RemoveObjectOptions{}))
+			}
+		}))
+		want := objects{"a": c.store("a", 200<<10), "b": c.store("b", 200<<10)}
+		c.awaitBackup(4 * time.Minute)
+		c.wantContents(v.tryPoint(v.points()), want)
+
+		time.Sleep(2 * time.Minute)
+		v.takeRequests()
+		for _, key := range []string{"c", "d", "e"} {
+			c.store(key, 200<<10)
+		}
+		c.awaitBackup(2 * time.Minute)
+		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 2 {
+			t.Errorf("a round with three packs has made these requests: %v", requests)
+		}
+	})
+}
+
+// TestJunkAmongThePoints adds files that only have the names of points, and then damages true ones.
+func TestJunkAmongThePoints(t *testing.T) {
+	withBackup(t, true, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		c.store("a", 100)
+		c.awaitBackup(2 * time.Minute)
+		_, own := v.points()
+		const old, future = "19910101T000000.000000Z", "20991231T000000.000000Z"
+		junk := []string{"points/0-" + old + "-first/000000-" + old, "points/0-" + future + "-first/000000-" + future}
+		for range 4 { // like those of a clone
+			junk = append(junk, path.Dir(own[0].Name())+"/000001-"+time.Now().UTC().Format("20060102T150405.000000Z"),
+				fmt.Sprintf("points/0-%s-first/%06d-%s", old, len(junk)/2, time.Now().UTC().Format("20060102T150405.000000Z")))
+			time.Sleep(time.Second)
+		}
+		for _, name := range junk {
+			_, err := v.thief.PutObject(v.ctx(), "vault", "store/"+name, strings.NewReader("junk"), 4, minio.PutObjectOptions{
+				SendContentMd5: true, Mode: minio.Compliance, RetainUntilDate: time.Now().Add(time.Hour)})
+			v.must(err)
+		}
+		for range 17 { // until after the next check
+			time.Sleep(time.Minute)
+			status, err := c.admin.Status(c.ctx())
+			if c.must(err); status.Jobs[0].Failed > 0 || strings.Contains(fmt.Sprint(status.Jobs), "1991") {
+				t.Fatalf("%+v", status.Jobs)
+			}
+		}
+		c.close()
+		at, points := v.points()
+		verdict, err := backup.Verify(v.ctx(), at, points, func(int) {})
+		if err != nil || verdict.Broken != nil || len(verdict.Junk) != len(junk) {
+			t.Fatalf("%+v, %v", verdict, err)
+		}
+		for _, p := range verdict.Intact {
+			v.direct = damaging{v.transport(), p.Name()}
+			at, _ := v.points()
+			if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || !slices.Contains(verdict.Broken, p) {
+				t.Errorf("with damage in %s: %+v, %v", p.Name(), verdict, err)
+			}
+		}
+	})
+}
+
+// damaging is a bucket that returns zeros for one file.
+type damaging struct {
+	http.RoundTripper
+	name string
+}
+
+func (d damaging) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := d.RoundTripper.RoundTrip(r)
+	if err == nil && strings.HasSuffix(r.URL.Path, d.name) {
+		err, resp.Body = resp.Body.Close(), io.NopCloser(bytes.NewReader(make([]byte, resp.ContentLength)))
+	}
+	return resp, err
 }
 
 // unversioned is a store that names a version for each upload, but cannot list versions.

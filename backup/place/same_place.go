@@ -1,0 +1,87 @@
+package place
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or a file that
+// was written to it.
+var ErrSwapped = errors.New("does not have the same files as before: was it emptied or put back, or its disk swapped?")
+
+// witnesses are the files that tell a place from an older state or a copy of it. Only their names and ids are known.
+type witnesses struct {
+	mu        sync.Mutex
+	due, next []version // written before the last CheckSame, and since
+}
+
+// Expect names a file that the place has, for CheckSame to look for.
+func (p *Place) Expect(name string) {
+	p.written.mu.Lock()
+	defer p.written.mu.Unlock()
+	p.written.due = []version{{name: name}}
+}
+
+// CheckSame fails with ErrSwapped if the place lacks one of the files that were new at the previous call, or at the
+// last one that had any. Names that are equal up to their last dash cost one request together.
+//
+// Invariant: a file is looked for after later ones were written, and those are looked for by the next call. A return
+// to an older state that comes after the search, and takes the file, takes those too. So it is always noticed.
+func (p *Place) CheckSame(ctx context.Context) error {
+	err := p.lookForDue(ctx)
+	if errors.Is(err, ErrSwapped) && !p.OnDisk() { // no backup could begin among new packs without a key
+		if bad, empty, failure := p.badKeys(ctx); empty && failure == nil {
+			return cmp.Or(p.writeKey(ctx, bad...), err)
+		}
+	}
+	p.written.mu.Lock()
+	defer p.written.mu.Unlock()
+	if err == nil && p.written.next != nil {
+		p.written.due, p.written.next = p.written.next, nil
+	}
+	return err
+}
+
+func (p *Place) lookForDue(ctx context.Context) error {
+	p.written.mu.Lock()
+	due := p.written.due
+	p.written.mu.Unlock()
+	listed := map[string][]version{}
+	for _, want := range due {
+		if err := p.lookFor(ctx, want, listed); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s is %v, so %s %w", want.name, ErrDamaged, p, ErrSwapped)
+		} else if err != nil {
+			return p.explain("look for", want.name, err)
+		}
+	}
+	return nil
+}
+
+// lookFor returns fs.ErrNotExist if a version is missing. listed has the results of earlier requests, by name.
+func (p *Place) lookFor(ctx context.Context, want version, listed map[string][]version) error {
+	if p.OnDisk() { // this happens before each write, for which a listing would be too slow
+		_, err := p.files.get(ctx, want.name, "", 0, 1)
+		return err
+	}
+	if listed[want.name] == nil {
+		versions, err := p.stored(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
+		if err != nil {
+			return err
+		}
+		for _, v := range versions {
+			listed[v.name] = append(listed[v.name], v)
+		}
+	}
+	// Some stores have no ids, and others do not list them.
+	same := func(v version) bool { return want.id == "" || v.id == "" || v.id == want.id }
+	if !slices.ContainsFunc(listed[want.name], same) {
+		return fs.ErrNotExist
+	}
+	return nil
+}
