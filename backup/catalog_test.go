@@ -3,10 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
-	"runtime"
-	"slices"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -76,21 +73,4 @@ func TestCatalog(t *testing.T) {
 			}
 		}
 	})
-}
-
-// BenchmarkTenMillionBlocks reports the memory that a base holds besides its packs, and the time for its decisions.
-func BenchmarkTenMillionBlocks(b *testing.B) {
-	pages := listOf(b, 10_000_000, func(int) uint64 { return 4 << 10 })
-	w := &Writer{catalog: NewCatalog(nil), keep: day, packSize: packSize}
-	addLacking(w.catalog, pages, func(piece, *backuppb.Pack) {})
-	for b.Loop() {
-		if lacking := slices.Collect(w.catalog.lacking(pages, w.retire(pages, time.Now(), false))); len(lacking) > 0 {
-			b.Fatal(len(lacking), "pieces are lacking")
-		}
-	}
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	b.ReportMetric(float64(m.HeapAlloc)/1e6, "MB")
-	runtime.KeepAlive([]any{w, pages})
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -25,6 +26,8 @@ const (
 	aheadSegments = 16
 	// maxRead is the largest payload, as in a datanode.
 	maxRead = 8 << 20
+	// damagedFor is how long a segment counts as damaged before it is fetched again.
+	damagedFor = 10 * time.Second
 )
 
 // datanode answers reads from the packs of a point, like a datanode that has all its containers.
@@ -45,10 +48,11 @@ type segmentID struct {
 }
 
 type segment struct {
-	used atomic.Bool
-	done chan struct{}
-	data []byte
-	err  error
+	used   atomic.Bool
+	failed atomic.Pointer[time.Time]
+	done   chan struct{}
+	data   []byte
+	err    error
 }
 
 func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog) *datanode {
@@ -157,7 +161,9 @@ func (d *datanode) segment(id segmentID) *segment {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s, ok := d.cache.Get(id); ok {
-		return s
+		if at := s.failed.Load(); at == nil || time.Since(*at) < damagedFor {
+			return s
+		}
 	}
 	s := &segment{done: make(chan struct{})}
 	if s.err = d.ctx.Err(); s.err != nil {
@@ -168,6 +174,9 @@ func (d *datanode) segment(id segmentID) *segment {
 	d.downloads.Go(func() {
 		defer close(s.done)
 		s.data, s.err = d.at.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
+		if s.err != nil {
+			s.failed.Store(new(time.Now()))
+		}
 		if s.err == nil || errors.Is(s.err, place.ErrDamaged) {
 			d.failure.Store(nil)
 			return

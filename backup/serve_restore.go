@@ -22,6 +22,8 @@ const (
 	offerEvery = time.Second
 	// reopenAfter is the pause after the backup could not be opened.
 	reopenAfter = 3 * time.Second
+	// watchEvery is how often a gateway asks whether a store whose restore has ended lacks blocks.
+	watchEvery = 10 * time.Second
 )
 
 // Read implements client.Blocks for ompb.BackupNode. Just after a start, it waits until the backup is open.
@@ -59,7 +61,8 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 	return ozerr.New(ozerr.NotSupported, "a backup is only read")
 }
 
-// serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them.
+// serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them. That
+// may be so again after the restore has ended, until the point can be expected to be pruned.
 func (s *Service) serveRestore(ctx context.Context) {
 	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
 	defer tried()
@@ -72,13 +75,20 @@ func (s *Service) serveRestore(ctx context.Context) {
 			continue
 		}
 		if !state.Restoring {
-			return
+			if state.Restore == nil || time.Since(time.UnixMicro(int64(state.Recovery))) > s.cfg.Keep {
+				return
+			}
+			if pause = watchEvery; !state.Lacking {
+				tried()
+				continue
+			}
 		}
-		if request.Error != "" && !ticks.Sleep(ctx, reopenAfter) { // om has been told by now
+		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) { // om has been told by now
 			return
 		}
 		if pause, err = 0, s.servePoint(ctx, state.Restore, tried); err == nil || ctx.Err() != nil {
-			return
+			request.Error = ""
+			continue
 		}
 		if tried(); request.Error != err.Error() {
 			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
@@ -123,7 +133,7 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 		if err := d.trouble(); err != nil {
 			offer.Error = err.Error()
 		}
-		if state, err := s.store.Client.BackupState(ctx, offer); err == nil && !state.Restoring {
+		if state, err := s.store.Client.BackupState(ctx, offer); err == nil && !state.Restoring && !state.Lacking {
 			break
 		}
 	}

@@ -264,6 +264,12 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 	admin.refuses("replicate wait photos", advice)
 	want := func(status string, there int) {
 		t.Helper()
+		s3, err := minio.New(strings.TrimPrefix(store.endpoint, "http://"), &minio.Options{})
+		check(t, err)
+		_, err = s3.GetBucketReplicationMetricsV2(t.Context(), "photos") // as "mc replicate status" does
+		if (err == nil) != (status != "") || (err != nil && !strings.Contains(err.Error(), advice)) {
+			t.Errorf("MinIO's metrics: %v", err)
+		}
 		got := send("HEAD", store, "/photos/key").Header.Get("X-Amz-Replication-Status")
 		if code := send("HEAD", other, "/copies/key").StatusCode; got != status || code != there {
 			t.Errorf("the status is %q, and the replica answers with %d", got, code)

@@ -33,6 +33,9 @@ type backupNode struct {
 
 	counted time.Time
 	reports []*dnpb.ContainerReport
+
+	retried time.Time // when missing blocks were last looked for, after the restore
+	pause   time.Duration
 }
 
 // backupState answers GetBackupState.
@@ -56,7 +59,12 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		}
 		return tx.Err()
 	})
-	if err != nil || !out.Restoring {
+	if err != nil || out.Restore == nil {
+		return out, err
+	} else if !out.Restoring {
+		if out.Lacking = t.repair.LacksBlocks(); out.Lacking && req.Address != "" {
+			err = t.retryBackup(req.Address)
+		}
 		return out, err
 	}
 	if len(b.reports) == 0 {
@@ -80,6 +88,20 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		out.BytesLeft += r.UsedBytes
 	}
 	return out, err
+}
+
+// retryBackup looks for missing blocks in the backup again, because somebody may have put back a good copy of a damaged
+// file. The pause grows to an hour, and begins anew when a gateway returns.
+func (t *leaderState) retryBackup(address string) error {
+	b := &t.backup
+	if time.Since(b.heard) > backupSilence {
+		b.pause = 0
+	}
+	if b.heard = time.Now(); time.Since(b.retried) < b.pause {
+		return nil
+	}
+	b.retried, b.pause = time.Now(), min(2*b.pause+15*time.Second, time.Hour)
+	return t.repair.FetchMissing(&commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address})
 }
 
 // containersInBackup returns what the backup would report. The restore has written the sizes into the rows.

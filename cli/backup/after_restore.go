@@ -64,7 +64,8 @@ restore also goes on without this command.
 func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	lost := func(client.MissingObject) error {
 		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read, because the "+
-			`backup lacks them: "ozone admin container report" lists them`)
+			`backup lacks them: "ozone admin container report" lists them, and "ozone backup verify" the `+
+			"damaged files. Put good copies of those back: the store reads them within an hour, or after a restart")
 	}
 	err := cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost))
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")

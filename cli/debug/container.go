@@ -58,7 +58,7 @@ func findLog(dir string, id uint64) (string, error) {
 type recordJSON struct {
 	Offset      int64  `json:"offset"`
 	Type        string `json:"type"`
-	LocalID     uint64 `json:"localID,omitempty"`
+	LocalID     uint64 `json:"localID,omitempty,string"`
 	BlockOffset uint64 `json:"blockOffset,omitempty"`
 	Length      uint32 `json:"length,omitempty"`
 	BlockLength uint64 `json:"blockLength,omitempty"`

@@ -44,7 +44,7 @@ their containers.
 
 type blockJSON struct {
 	ContainerID uint64   `json:"containerID"`
-	LocalID     uint64   `json:"localID"`
+	LocalID     uint64   `json:"localID,string"`
 	KeyOffset   int64    `json:"keyOffset"`
 	Offset      int64    `json:"offset"`
 	Length      int64    `json:"length"`

@@ -43,7 +43,7 @@ type (
 	}
 	blockResult struct {
 		Container uint64          `json:"containerID"`
-		Local     uint64          `json:"blockID"`
+		Local     uint64          `json:"blockID,string"`
 		Replicas  []replicaResult `json:"replicas"`
 	}
 	replicaResult struct {

@@ -336,14 +336,15 @@ func TestDebugOnACluster(t *testing.T) {
 	must(t, om, "sh", "bucket", "create", "vol1/bucket1")
 	must(t, om, "sh", "key", "put", "vol1/bucket1/dir/key", file)
 	var block struct {
-		ContainerID, LocalID uint64
-		Length               int64
+		ContainerID uint64
+		LocalID     string
+		Length      int64
 	}
 	if err := json.Unmarshal([]byte(must(t, om, "debug", "key", "vol1/bucket1/dir/key")), &block); err != nil || block.Length != 7 {
 		t.Fatal(block, err)
 	}
 	records := must(t, om, "debug", "container", dir, strconv.FormatUint(block.ContainerID, 10))
-	if want := fmt.Sprintf(`"localID":%d,"length":7,"blockLength":7}`, block.LocalID); !strings.Contains(records, want) {
+	if want := fmt.Sprintf(`"localID":%q,"length":7,"blockLength":7}`, block.LocalID); !strings.Contains(records, want) {
 		t.Errorf("%s is not in\n%s", want, records)
 	}
 	must(t, om, "admin", "om", "backup", backups)

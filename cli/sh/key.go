@@ -99,7 +99,7 @@ type keyDetailJSON struct {
 
 type locationJSON struct {
 	ContainerID uint64   `json:"containerID"`
-	LocalID     uint64   `json:"localID"`
+	LocalID     uint64   `json:"localID,string"` // JavaScript and jq would round a number above 2^53
 	Length      int64    `json:"length"`
 	Offset      int64    `json:"offset"`
 	KeyOffset   int64    `json:"keyOffset"`

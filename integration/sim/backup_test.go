@@ -583,6 +583,49 @@ func TestRestoreOfLostContainerEnds(t *testing.T) {
 	})
 }
 
+// TestGoodCopyOfAPackIsRead puts a damaged pack back after the restore has ended without it.
+func TestGoodCopyOfAPackIsRead(t *testing.T) {
+	testenv.WithoutRace(t)
+	for _, x := range []struct {
+		disks, packs int
+		restart      bool
+	}{{1, 1, false}, {1, 1, true}, {1, 2, true}, {4, 1, false}, {4, 2, false}} {
+		t.Run(fmt.Sprintf("%+v", x), func(t *testing.T) {
+			withBackup(t, false, nil, func(c *cluster, v *vault) {
+				want := objects{}
+				for i := range x.packs {
+					want[fmt.Sprint(i)] = c.store(fmt.Sprint(i), 700<<10)
+					c.awaitBackup(2 * time.Minute)
+				}
+				c.close()
+				at, points := v.points()
+				newest, _, err := backup.Newest(v.ctx(), at, points)
+				v.must(err)
+				pack := newest.Packs()[0]
+				good, err := at.ReadAll(v.ctx(), pack.Name, int64(pack.Size))
+				v.must(err)
+				v.overwrite("store/"+pack.Name, v.files("packs/")["store/"+pack.Name])
+				c = v.restoreTo(newSite(v.t, x.disks, 1<<30), at, points, false)
+				c.awaitProblem(2*time.Minute, "put good copies")
+				time.Sleep(2 * time.Minute)
+				if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil || state.Restoring {
+					t.Fatalf("the restore has not ended: %v, %v", state, err)
+				}
+				if v.must(at.Write(v.ctx(), pack.Name, good, time.Time{})); x.restart {
+					c.stop("s3g1", "om1", "dn1")
+					c.startSite()
+				}
+				time.Sleep(5 * time.Minute)
+				v.set(func() { v.down = true })
+				if status, err := c.admin.Status(c.ctx()); err != nil || strings.Contains(fmt.Sprint(status.Problems), "cannot be read") {
+					t.Fatalf("%v, %v", status.Problems, err)
+				}
+				c.wantContents(c.contents(), want)
+			})
+		})
+	}
+}
+
 // TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
 func TestFullPlaceIsPruned(t *testing.T) {
 	testenv.Slow(t)

@@ -1,10 +1,13 @@
 package repair
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 // Limits of the bad blocks in memory. Others will be found again.
@@ -59,6 +62,7 @@ func (d *damage) containers() map[uint64]bool {
 type check struct {
 	ordered map[string]bool // by node
 	urgent  bool            // a replica is known to be incomplete
+	backup  *commonpb.Node  // a further source, if set
 }
 
 // note adds damaged blocks.
@@ -109,12 +113,12 @@ func (d *damage) forget(p replicaKey) {
 }
 
 // begin starts a check of each container. It is urgent if a replica is known to be incomplete.
-func (d *damage) begin(containers []uint64, urgent bool) {
+func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range containers {
-		was := d.checks[id]
-		d.checks[id] = &check{ordered: map[string]bool{}, urgent: urgent || (was != nil && was.urgent)}
+		was := cmp.Or(d.checks[id], &check{})
+		d.checks[id] = &check{map[string]bool{}, urgent || was.urgent, cmp.Or(backup, was.backup)}
 	}
 }
 

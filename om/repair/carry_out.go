@@ -168,7 +168,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	}
 	failpoint.Hit("om/after-switch")
 	m.missing.note(s.container, nil, nil)
-	m.damage.begin([]uint64{s.container}, false) // blocks may have been deleted since they were written
+	m.damage.begin([]uint64{s.container}, false, nil) // blocks may have been deleted since they were written
 	m.RunSoon()
 	return nil
 }

@@ -31,7 +31,7 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 		return err
 	}
 	m.log.Info().Uints64("containers", containers).Msg("fenced containers")
-	m.damage.begin(containers, false)
+	m.damage.begin(containers, false, nil)
 	m.RunSoon()
 	return nil
 }

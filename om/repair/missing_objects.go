@@ -114,6 +114,22 @@ func (m *Manager) findMissing() (map[uint64]*missingBlocks, error) {
 	return out, err
 }
 
+// LacksBlocks reports whether some blocks are known to be missing.
+func (m *Manager) LacksBlocks() bool {
+	containers := m.Status().ByHealth[string(evaluation.Missing)]
+	m.missing.mu.Lock()
+	defer m.missing.mu.Unlock()
+	return m.missing.count > 0 || containers > 0
+}
+
+// FetchMissing has each container with missing blocks repaired once, with a backup as a further source.
+func (m *Manager) FetchMissing(backup *commonpb.Node) error {
+	missing, err := m.findMissing()
+	m.damage.begin(slices.Collect(maps.Keys(missing)), true, backup)
+	m.RunSoon()
+	return err
+}
+
 // mayHold returns the datanodes that may bring back a replica or a shard of the container: members with a
 // failed disk or with shards that they have not reported yet, and dead datanodes that are members, have
 // reported a replica, or have not sent a full report to this om.

@@ -165,7 +165,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 func (m *Manager) remember(a *assessment) {
 	a.warn(m.log, m.last.Load())
 	m.last.Store(a)
-	m.damage.begin(a.due, false)
+	m.damage.begin(a.due, false, nil)
 	m.damage.keepFailedWrites(a)
 }
 
@@ -183,7 +183,7 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 // container is open, it is closed first. Then each replica is compared with om's list, and gets missing
 // blocks from the others.
 func (m *Manager) ReportIncomplete(container uint64) {
-	m.damage.begin([]uint64{container}, true)
+	m.damage.begin([]uint64{container}, true, nil)
 	m.RunSoon()
 }
 

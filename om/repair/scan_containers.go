@@ -143,7 +143,7 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	if c.Old() { // nothing can be compared, so the check only has to end
 		return c.Checking
 	}
-	if c.Incomplete && v.Health != evaluation.Missing {
+	if k := s.damage.check(id); c.Incomplete && (v.Health != evaluation.Missing || (k != nil && k.backup != nil)) {
 		return true
 	}
 	due := last.late[id] || (!last.made.IsZero() && begins(id, last.made, a.made, s.cfg.CheckInterval))

@@ -369,6 +369,9 @@ func (p *plan) check(c evaluation.Container, running *check) {
 			now.more = true
 			continue
 		}
+		if running.backup != nil {
+			s.sources = append(s.sources, source{Node: running.backup})
+		}
 		now.steps = append(now.steps, s)
 	}
 	p.checks = append(p.checks, now)

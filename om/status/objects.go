@@ -18,9 +18,12 @@ func missingObjects(f *Facts) *ompb.Problem {
 	if f.MoreMissing {
 		title = fmt.Sprintf("More than %d objects cannot be read", len(f.Missing))
 	}
-	return problem(ompb.Problem_ERROR, title, "No reachable datanode has all of their data.",
-		"Start the datanodes that are down. If their disks are lost, restore the objects from a copy or delete them; "+
-			"\"ozone admin container report\" lists all of them.", f.Missing)
+	advice := "Start the datanodes that are down. If their disks are lost, restore the objects from a copy or delete " +
+		"them; \"ozone admin container report\" lists all of them."
+	if f.Backup.GetLacking() {
+		advice += " If the restore has met damaged files, put good copies of them into the backup (docs/backup.md)."
+	}
+	return problem(ompb.Problem_ERROR, title, "No reachable datanode has all of their data.", advice, f.Missing)
 }
 
 func lostContainers(f *Facts) *ompb.Problem {

@@ -175,6 +175,7 @@ type BackupState struct {
 	Cluster       string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
+	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +278,13 @@ func (x *BackupState) GetPurgedNs() int64 {
 		return x.PurgedNs
 	}
 	return 0
+}
+
+func (x *BackupState) GetLacking() bool {
+	if x != nil {
+		return x.Lacking
+	}
+	return false
 }
 
 // ResumeAfterRestore ends the pause of a restored store.
@@ -429,7 +437,7 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
-	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\xb6\x02\n" +
+	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\xd0\x02\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -443,7 +451,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\acluster\x18\b \x01(\tR\acluster\x12\x1a\n" +
 	"\brecovery\x18\t \x01(\x04R\brecovery\x12\x1b\n" +
 	"\tpurged_ns\x18\n" +
-	" \x01(\x03R\bpurgedNs\"\x14\n" +
+	" \x01(\x03R\bpurgedNs\x12\x18\n" +
+	"\alacking\x18\v \x01(\bR\alacking\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +

@@ -9,6 +9,7 @@ import (
 	minio "github.com/minio/minio-go/v7/pkg/replication"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
@@ -69,7 +70,8 @@ func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Re
 	return request.WriteNoContent(w)
 }
 
-// GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here.
+// GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here. They cannot say that a
+// replica is not checked, and would look healthy, so then it fails.
 func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
 	if err != nil {
@@ -77,6 +79,9 @@ func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ clie
 	}
 	m := minio.Metrics{Stats: map[string]minio.TargetMetrics{}}
 	for _, t := range targets {
+		if t.Enabled && t.Doubt != "" {
+			return ozerr.New(ozerr.InvalidRequest, "%s/%s: %s", t.URL, t.Bucket, t.Doubt)
+		}
 		m.Stats[ARN(t)] = minio.TargetMetrics{ReplicatedCount: t.Sent, ReplicatedSize: t.SentBytes,
 			PendingCount: t.Waiting, FailedCount: t.Failed, Failed: failures(t.Failed)}
 		m.ReplicatedCount, m.ReplicatedSize = m.ReplicatedCount+int64(t.Sent), m.ReplicatedSize+t.SentBytes
@@ -116,7 +121,7 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 		switch behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded); {
 		case t.Scanning || (behind && t.Waiting > 0):
 			state = "Ongoing"
-		case t.ScanEnded.IsZero():
+		case t.ScanEnded.IsZero() || t.Doubt != "":
 			continue
 		case behind:
 			state = "Failed"
