@@ -107,8 +107,9 @@ func (s *Service) step(ctx context.Context) error {
 		err = w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter)
 	}
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
-		s.writer.Store(nil)                                                      // the next step opens whatever is there now
-		if s.checked = nil; errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // disks may take turns
+		s.writer.Store(nil) // the next step opens whatever is there now
+		s.checked = nil
+		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // disks may take turns
 			s.noteDamage()
 		}
 	}
