@@ -48,7 +48,7 @@ func (c *Cluster) startOM() error {
 	if err != nil {
 		return err
 	}
-	cfg.Fatal = c.omFailed
+	cfg.Fatal, cfg.WallClock = c.omFailed, c.opts.WallClock
 	s, err := om.Open(cfg, c.log("om"))
 	if err != nil {
 		return err

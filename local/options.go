@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
@@ -56,6 +57,8 @@ type Options struct {
 	Log zerolog.Logger
 	// Traces records the traces of S3 requests; nil: none.
 	Traces trace.TracerProvider
+	// WallClock is the clock of om, for tests without DataDirs; nil is time.Now.
+	WallClock func() time.Time
 
 	fstab string // path of the file, for tests
 }
