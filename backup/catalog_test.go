@@ -32,7 +32,7 @@ func listOf(t rapid.TB, n int, length func(i int) uint64) []ombackup.BlockPage {
 // addLacking adds packs as a round does, and calls note before it adds a piece.
 func addLacking(c *Catalog, pages []ombackup.BlockPage, note func(piece, *backuppb.Pack)) {
 	var packs []*backuppb.Pack
-	for plan := range planPacks(c.lacking(pages, nil), packSize) {
+	for plan := range planPacks(c.lacking(drain(pages), nil), packSize) {
 		pack := &backuppb.Pack{}
 		for i, p := range plan {
 			note(p.piece, pack)

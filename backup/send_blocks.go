@@ -52,9 +52,9 @@ type wanted struct {
 }
 
 // lacking returns the pieces of the blocks that no pack has, apart from retired ones.
-func (c *Catalog) lacking(pages []ombackup.BlockPage, retired map[*backuppb.Pack]bool) iter.Seq[wanted] {
+func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backuppb.Pack]bool) iter.Seq[wanted] {
 	return func(yield func(wanted) bool) {
-		for _, page := range pages {
+		for page := range pages {
 			blocks, have := page.Blocks(), map[piece]bool{}
 			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
 				have[at.piece] = have[at.piece] || !retired[at.pack]
@@ -66,6 +66,15 @@ func (c *Catalog) lacking(pages []ombackup.BlockPage, retired map[*backuppb.Pack
 					}
 				}
 			}
+		}
+	}
+}
+
+// drain returns the pages once, and frees the memory of each. So om's list shrinks while the catalog grows.
+func drain(pages []ombackup.BlockPage) iter.Seq[ombackup.BlockPage] {
+	return func(yield func(ombackup.BlockPage) bool) {
+		for i := 0; i < len(pages) && yield(pages[i]); i++ {
+			pages[i] = ombackup.BlockPage{}
 		}
 	}
 }
@@ -88,16 +97,17 @@ type sending struct {
 }
 
 // sendBlocks adds packs to the catalog until it has all blocks of the pages, but for lost ones if the round allows it.
+// The caller must not use the pages afterwards.
 func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
-	s, lacking := &sending{Writer: w, point: p, savedAt: time.Now()}, w.catalog.lacking(pages, retired)
-	defer w.keepBlocks(ctx, lacking, time.Duration(r.KeptNs))()
+	s := &sending{Writer: w, point: p, savedAt: time.Now()}
+	defer w.keepBlocks(ctx, w.catalog.lacking(slices.Values(pages), retired), time.Duration(r.KeptNs))()
 	g, running := errgroup.WithContext(ctx)
 	plans := make(chan []wanted)
 	for range packers {
 		g.Go(func() error { return s.sendPacks(running, plans) })
 	}
-	for plan := range planPacks(lacking, w.packSize) {
+	for plan := range planPacks(w.catalog.lacking(drain(pages), retired), w.packSize) {
 		select {
 		case plans <- plan:
 			continue
@@ -215,6 +225,9 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 			appendPiece(pack, p.piece, count)
 			count++
 		}
+	}
+	for _, r := range pack.Runs {
+		r.Pieces = slices.Clone(r.Pieces) // the catalog would keep the spare capacity, a third more
 	}
 	return pack
 }

@@ -14,8 +14,8 @@ import (
 // the rest as uvarints. For each block, in order, there follow its local id minus that of the one before it and its
 // length as uvarints, and its CRC32C.
 
-// pageBytes is the size at which a page ends.
-const pageBytes = 64 << 10
+// pageBytes is the size at which a page ends. With its last block, it still fits an allocation of 64 KiB.
+const pageBytes = 64<<10 - 32
 
 // Block is a block within a container.
 type Block struct {
@@ -73,8 +73,9 @@ func ReadBlocks(r *bufio.Reader) (pages []BlockPage, err error) {
 }
 
 // Blocks returns the blocks of the page, in order.
-func (p BlockPage) Blocks() (blocks []Block) {
+func (p BlockPage) Blocks() []Block {
 	var b Block
+	blocks := make([]Block, 0, len(p.encoded)/6) // none takes fewer bytes
 	for rest := p.encoded; len(rest) > 0; blocks = append(blocks, b) {
 		step, n := binary.Uvarint(rest)
 		length, m := binary.Uvarint(rest[n:])
