@@ -53,11 +53,11 @@ func StartStoreOn(ctx context.Context, binary, folders string) (*Server, error) 
 
 // startServer runs `minio server` or `ozone server`.
 func startServer(ctx context.Context, binary, dir string) (*Server, error) {
-	api, err := freeAddress()
+	api, err := FreeAddress()
 	if err != nil {
 		return nil, err
 	}
-	console, err := freeAddress()
+	console, err := FreeAddress()
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,8 @@ func startAt(ctx context.Context, address, name string, args ...string) (*Server
 	return Start(ctx, "sh", append([]string{"-c", `echo http://` + address + `; exec "$0" "$@"`, name}, args...)...)
 }
 
-func freeAddress() (string, error) {
+// FreeAddress returns an address on loopback whose port is free.
+func FreeAddress() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err

@@ -1,7 +1,7 @@
-// Command growth measures how `ozone local run` changes as a bucket grows. For each number of keys
-// it fills the bucket, starts the server and measures requests at random places in the bucket. It
-// prints a table, and plots the processor time of the requests, which other work on the machine
-// hardly changes.
+// Command growth measures how `ozone local run` changes as a bucket grows. For each number of keys it fills the bucket,
+// starts the server with an empty page cache, and measures requests at random places in the bucket, the work that
+// follows many deletions, and an om that joins. It prints two tables, and plots the processor time of the requests,
+// which other work on the machine hardly changes.
 //
 //	growth [-ozone bin/ozone] [-keys 10000,100000,1000000,10000000,100000000]
 //	       [-time 3s] [-dir DIR] [-plot growth.svg]
@@ -9,6 +9,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -23,7 +24,6 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/mini-ozone/mini-ozone/integration/bench"
-	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // bucket has all the keys.
@@ -36,8 +36,10 @@ const pageKeys = 1000
 type size struct {
 	keys           int
 	put, get, list cost
-	start          time.Duration // until S3 responds
+	start          time.Duration // until the first GET has been answered
 	memory, disk   int64         // of the process, and of om's data, in bytes
+	background     background
+	join           join
 }
 
 // cost is the cost of one kind of request.
@@ -47,7 +49,7 @@ type cost struct {
 }
 
 func main() {
-	ozone := flag.String("ozone", "bin/ozone", "the ozone binary")
+	ozone := flag.String("ozone", "bin/ozone", "the ozone binary; om and s3g must be beside it")
 	keys := flag.String("keys", "10000,100000,1000000,10000000,100000000", "numbers of keys, in ascending order")
 	length := flag.Duration("time", 3*time.Second, "length of each measurement; the median of three counts")
 	dir := flag.String("dir", "", "a folder that keeps the stores, so that the next run need not fill them again")
@@ -82,7 +84,10 @@ func run(ctx context.Context, ozone, keys, stores, plot string, length time.Dura
 		if err != nil {
 			return fmt.Errorf("write %d keys: %w", s.keys, err)
 		}
-		if err := s.measure(ctx, ozone, dir, length); err != nil {
+		if err = s.measure(ctx, ozone, dir, length); err == nil {
+			err = s.join.measure(ctx, filepath.Dir(ozone), dir)
+		}
+		if err != nil {
 			return fmt.Errorf("with %d keys: %w", s.keys, err)
 		}
 		fmt.Fprintf(os.Stderr, "%+v\n", s)
@@ -98,16 +103,25 @@ func run(ctx context.Context, ozone, keys, stores, plot string, length time.Dura
 func keyName(n int) string { return fmt.Sprintf("%08x/object", uint32(n)*2654435761) }
 
 func (s *size) measure(ctx context.Context, ozone, dir string, length time.Duration) error {
-	began := time.Now()
-	server, err := bench.Start(ctx, ozone, "local", "run", "--data-dir", dir, "--s3g-port", "0", "--om-port", "0")
+	server, took, err := coldStart(ctx, ozone, dir)
 	if err != nil {
 		return err
 	}
 	defer server.Stop()
-	s.start = time.Since(began)
-	if err := settle(ctx, server); err != nil {
+	s.start = took
+	if err := errors.Join(server.settle(ctx), s.measureRequests(ctx, server, length)); err != nil {
 		return err
 	}
+	if s.memory, err = bench.ResidentMemory(server.PID); err != nil {
+		return err
+	}
+	if s.disk, err = bench.DiskUse(filepath.Join(dir, "om")); err != nil {
+		return err
+	}
+	return s.background.measure(ctx, server)
+}
+
+func (s *size) measureRequests(ctx context.Context, server *store, length time.Duration) error {
 	url := server.URL + "/" + bucket + "/"
 	body, run := make([]byte, bench.Small), rand.Uint64()
 	for _, m := range []struct {
@@ -126,7 +140,7 @@ func (s *size) measure(ctx context.Context, ozone, dir string, length time.Durat
 		load := bench.NewLoad(url, m.callers)
 		var rates, cpu []float64
 		for range 3 {
-			before, err := processorTime(server)
+			before, err := processorTime(server.PID)
 			if err != nil {
 				return err
 			}
@@ -136,7 +150,7 @@ func (s *size) measure(ctx context.Context, ozone, dir string, length time.Durat
 				return err
 			}
 			requests := rate * time.Since(began).Seconds()
-			after, err := processorTime(server)
+			after, err := processorTime(server.PID)
 			if err != nil {
 				return err
 			}
@@ -145,44 +159,26 @@ func (s *size) measure(ctx context.Context, ozone, dir string, length time.Durat
 		}
 		*m.cost = cost{bench.Median(rates), bench.Median(cpu)}
 	}
-	if s.memory, err = bench.ResidentMemory(server.PID); err != nil {
-		return err
-	}
-	s.disk, err = bench.DiskUse(filepath.Join(dir, "om"))
-	return err
-}
-
-// settle waits until the server has finished what it does after a start, at most a minute.
-func settle(ctx context.Context, server *bench.Server) error {
-	before, err := processorTime(server)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for range ticks.Every(ctx, time.Second) {
-		now, err := processorTime(server)
-		if err != nil || now-before < time.Second/20 {
-			return err
-		}
-		before = now
-	}
 	return nil
-}
-
-func processorTime(s *bench.Server) (time.Duration, error) {
-	user, system, err := bench.ProcessorTime(s.PID)
-	return user + system, err
 }
 
 func printTable(sizes []size) error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 1, ' ', 0)
-	fmt.Fprintln(w, "| keys\t| PUT 4 KiB\t| GET\t| LIST 1,000 keys\t| start\t| memory\t| om on disk\t|")
+	fmt.Fprintln(w, "| keys\t| PUT 4 KiB\t| GET\t| LIST 1,000 keys\t| cold start\t| memory\t| om on disk\t|")
 	fmt.Fprintln(w, "|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|")
 	for _, s := range sizes {
 		fmt.Fprintf(w, "| %s\t| %.0f/s, %.0f µs\t| %.0f/s, %.0f µs\t| %.0f/s, %.1f ms\t| %.1f s\t| %s\t| %s\t|\n", humanize.Comma(int64(s.keys)),
 			s.put.rate, s.put.cpu, s.get.rate, s.get.cpu, s.list.rate, s.list.cpu/1000,
 			s.start.Seconds(), humanize.IBytes(uint64(s.memory)), humanize.IBytes(uint64(s.disk)))
+	}
+	fmt.Fprintln(w, "\n| keys\t| an om joins: snapshots, time, its processor time\t| PUTs meanwhile\t| backup: age, bytes for an object\t"+
+		"| blocks freed\t| emptied folder\t| range GET\t|")
+	fmt.Fprintln(w, "|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|")
+	for _, s := range sizes {
+		j, b := s.join, s.background
+		fmt.Fprintf(w, "| %s\t| %d, %.0f s, %.1f s\t| %.0f/s\t| %.0f s, %d\t| %.0f/s\t| %.2f ms\t| %.2f ms\t|\n", humanize.Comma(int64(s.keys)),
+			j.snapshots, j.took.Seconds(), j.cpu.Seconds(), j.rate, b.backupAge.Seconds(), b.backupBytes, b.freed,
+			b.firstKey.Seconds()*1000, b.rangeGet.Seconds()*1000)
 	}
 	return w.Flush()
 }

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/integration/bench"
+)
+
+const (
+	deletions = 100_000 // objects of one byte that are written and deleted
+	parts     = 10_000  // of the object in which ranges are read
+)
+
+// background has the measurements of the work that follows many changes.
+type background struct {
+	backupAge   time.Duration // from the last deletion until a backup of the metadata has it
+	backupBytes int64         // that the backup has grown for each change
+	freed       float64       // blocks per second
+	firstKey    time.Duration // median time of a listing of the emptied folder
+	rangeGet    time.Duration // median time of a GET of one part
+}
+
+// measure fills a folder, empties it, and watches what follows.
+func (b *background) measure(ctx context.Context, s *store) error {
+	folder, began := fmt.Sprintf("%08x/deleted/", rand.Uint32()), time.Now()
+	url := s.URL + "/" + bucket + "/"
+	if err := writeAndDelete(ctx, s, folder); err != nil {
+		return err
+	}
+	g, both := errgroup.WithContext(ctx)
+	g.Go(func() error { return b.awaitBackup(both, s, began) })
+	g.Go(func() error { return b.awaitFreeing(both, s) })
+	err := g.Wait()
+	if err != nil {
+		return err
+	}
+	list := bench.NewLoad(url, 1)
+	b.firstKey, err = medianTime(func() error { return list.Get(ctx, "?list-type=2&max-keys=1&prefix="+folder, 0) })
+	if err != nil {
+		return err
+	}
+	return b.readRanges(ctx, url+folder+"parts")
+}
+
+func writeAndDelete(ctx context.Context, s *store, folder string) error {
+	const callers = 64
+	load := bench.NewLoad(s.URL+"/"+bucket+"/", callers)
+	objects := make(chan minio.ObjectInfo, deletions)
+	var g errgroup.Group
+	g.SetLimit(callers)
+	for n := range deletions {
+		key := folder + strconv.Itoa(n)
+		objects <- minio.ObjectInfo{Key: key}
+		g.Go(func() error { return load.Put(ctx, key, []byte{1}) })
+	}
+	close(objects)
+	c, err := minio.New(strings.TrimPrefix(s.URL, "http://"), &minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	if err = errors.Join(err, g.Wait()); err != nil {
+		return err
+	}
+	for failed := range c.RemoveObjects(ctx, bucket, objects, minio.RemoveObjectsOptions{}) {
+		err = failed.Err
+	}
+	return err
+}
+
+// awaitBackup waits for the next file of the datanode's backup of om, and adds up the changes that it has got since a time.
+func (b *background) awaitBackup(ctx context.Context, s *store, since time.Time) error {
+	changed := time.Now()
+	return await(ctx, "the backup of the metadata", time.Second/4, func() (bool, error) {
+		bases, _ := filepath.Glob(s.dir + "/datanode-1/om-backup/*.ozbackup") // the patterns are valid
+		changes, _ := filepath.Glob(s.dir + "/datanode-1/om-backup/*.changes/*.ozbackup")
+		var bytes int64
+		for i, name := range append(changes, bases...) {
+			info, err := os.Stat(name)
+			if err != nil || info.ModTime().Before(since) {
+				continue
+			}
+			if b.backupAge = max(b.backupAge, info.ModTime().Sub(changed)); i < len(changes) {
+				bytes += info.Size()
+			}
+		}
+		b.backupBytes = bytes / deletions
+		return b.backupAge > 0, nil
+	})
+}
+
+// awaitFreeing takes the time from om's first order to delete blocks until none is left to delete.
+func (b *background) awaitFreeing(ctx context.Context, s *store) error {
+	const period = 20 * time.Millisecond
+	err := await(ctx, "orders to delete blocks", period, func() (bool, error) {
+		orders, err := metric(s.web, "ozone_om_pending_orders")
+		return orders > 0, err
+	})
+	if err != nil {
+		return err
+	}
+	began := time.Now().Add(-period)
+	return await(ctx, "the deletion of all blocks", period, func() (bool, error) {
+		b.freed = deletions / time.Since(began).Seconds()
+		backlog, err := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
+		return backlog == 0, err
+	})
+}
+
+// readRanges makes an object of many parts, by appends because those may be small, and reads single parts.
+func (b *background) readRanges(ctx context.Context, url string) (err error) {
+	for n := range parts {
+		if err := request(ctx, http.MethodPut, url, "x", "X-Amz-Write-Offset-Bytes", strconv.Itoa(n)); err != nil {
+			return err
+		}
+	}
+	b.rangeGet, err = medianTime(func() error {
+		return request(ctx, http.MethodGet, url, "", "Range", fmt.Sprintf("bytes=%d-%[1]d", rand.IntN(parts)))
+	})
+	return err
+}
+
+func request(ctx context.Context, method, url, body, header, value string) error {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header.Set(header, value)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s %s: %s", method, url, text)
+	}
+	return err
+}
+
+func medianTime(do func() error) (time.Duration, error) {
+	var times []float64
+	for range 201 {
+		began := time.Now()
+		if err := do(); err != nil {
+			return 0, err
+		}
+		times = append(times, float64(time.Since(began)))
+	}
+	return time.Duration(bench.Median(times)), nil
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// store is a running `ozone local run`.
+type store struct {
+	*bench.Server
+	dir, web string // its data directory, and the address of its metrics
+}
+
+// coldStart starts a store of which nothing is in the page cache, and returns the time until it has answered a GET.
+// Deleted objects have no undo window and a short grace period there; all other settings are the defaults.
+func coldStart(ctx context.Context, ozone, dir string) (*store, time.Duration, error) {
+	web, err := bench.FreeAddress()
+	if err := errors.Join(err, evict(dir)); err != nil {
+		return nil, 0, err
+	}
+	began := time.Now()
+	server, err := bench.Start(ctx, ozone, "local", "run", "--data-dir", dir, "--s3g-port", "0", "--om-port", "0",
+		"-D", "ozone.om.http-address="+web, "-D", "mini.om.undo.window=0s", "-D", "ozone.om.block.deleting.grace=20s")
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := bench.NewLoad(server.URL+"/"+bucket+"/", 1).Get(ctx, keyName(1), 0); err != nil {
+		server.Stop()
+		return nil, 0, err
+	}
+	return &store{server, dir, web}, time.Since(began), nil
+}
+
+// evict removes the files in a directory from the page cache.
+func evict(dir string) error {
+	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() {
+			return err
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return errors.Join(f.Sync(), dropPages(int(f.Fd())))
+	})
+}
+
+// settle waits until om has verified its tables, and the store has been almost idle for a second.
+func (s *store) settle(ctx context.Context) error {
+	var before time.Duration
+	return await(ctx, "an idle store", time.Second, func() (bool, error) {
+		now, err := processorTime(s.PID)
+		_, suspect := os.Stat(filepath.Join(s.dir, "om", "table", "SUSPECT"))
+		idle := suspect != nil && now-before < time.Second/20
+		before = now
+		return idle, err
+	})
+}
+
+// await calls done every period until it returns true or fails, for half an hour at most.
+func await(ctx context.Context, what string, period time.Duration, done func() (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
+	defer cancel()
+	for range ticks.Every(ctx, period) {
+		if is, err := done(); is || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("waiting for %s: %w", what, ctx.Err())
+}
+
+// metric returns the value of a metric of the server at an address. name includes the labels.
+func metric(address, name string) (float64, error) {
+	resp, err := http.Get("http://" + address + "/metrics")
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err
+	}
+	for line := range strings.Lines(string(text)) {
+		if value, ok := strings.CutPrefix(line, name+" "); ok {
+			return strconv.ParseFloat(strings.TrimSpace(value), 64)
+		}
+	}
+	return 0, fmt.Errorf("%s has no metric %s", address, name)
+}
+
+func processorTime(pid int) (time.Duration, error) {
+	user, system, err := bench.ProcessorTime(pid)
+	return user + system, err
+}
