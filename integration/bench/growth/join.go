@@ -33,7 +33,8 @@ type cluster struct {
 func (j *join) measure(ctx context.Context, bin, store string) error {
 	c := &cluster{bin: bin, dir: store + ".cluster"}
 	defer c.stop()
-	if err := errors.Join(os.RemoveAll(c.dir), os.Mkdir(c.dir, 0o755), copyStore(ctx, store+"/om", c.dir+"/om1")); err != nil {
+	first := c.dir + "/om1"
+	if err := errors.Join(os.RemoveAll(c.dir), os.MkdirAll(first, 0o755), copyStore(ctx, store+"/om", first)); err != nil {
 		return err
 	}
 	s3, web, err := c.configure()
