@@ -70,7 +70,7 @@ func (j *join) measure(ctx context.Context, bin, store string) error {
 
 // configure chooses the addresses, and returns those of S3 and of the first om's metrics.
 func (c *cluster) configure() (s3, web string, err error) {
-	c.settings = []string{"ozone.om.service.ids=s", "ozone.om.nodes.s=om1,om2", "ozone.server.default.replication=1"}
+	c.settings = []string{"ozone.om.service.ids=s", "ozone.server.default.replication=1"}
 	free := func(setting string) string {
 		address, failed := bench.FreeAddress()
 		value := address
@@ -96,15 +96,15 @@ func (c *cluster) start(program, id string) error {
 		return err
 	}
 	defer log.Close()
-	settings := c.settings
+	settings := []string{"ozone.om.nodes.s=om1"} // a gateway that knew both oms would wait for the second
 	if program == "om" {
-		settings = append([]string{"ozone.om.node.id=" + id, "ozone.metadata.dirs=" + filepath.Join(c.dir, id)}, settings...)
+		settings = []string{"ozone.om.nodes.s=om1,om2", "ozone.om.node.id=" + id, "ozone.metadata.dirs=" + filepath.Join(c.dir, id)}
 	}
 	if id == "om2" {
 		settings = append(settings, "mini.log.level=debug") // for raft's messages
 	}
 	cmd := exec.Command(filepath.Join(c.bin, program))
-	for _, s := range settings {
+	for _, s := range append(settings, c.settings...) {
 		cmd.Args = append(cmd.Args, "-D", s)
 	}
 	cmd.Stdout, cmd.Stderr = log, log

@@ -85,12 +85,13 @@ func run(ctx context.Context, ozone, keys, stores, plot string, length time.Dura
 			return fmt.Errorf("write %d keys: %w", s.keys, err)
 		}
 		if err = s.measure(ctx, ozone, dir, length); err == nil {
+			fmt.Fprintf(os.Stderr, "%+v\n", s)
 			err = s.join.measure(ctx, filepath.Dir(ozone), dir)
 		}
 		if err != nil {
 			return fmt.Errorf("with %d keys: %w", s.keys, err)
 		}
-		fmt.Fprintf(os.Stderr, "%+v\n", s)
+		fmt.Fprintf(os.Stderr, "%+v\n", s.join)
 		sizes = append(sizes, s)
 	}
 	if err := printTable(sizes); err != nil || plot == "" {
