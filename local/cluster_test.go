@@ -155,3 +155,15 @@ func TestBadOptions(t *testing.T) {
 		}
 	}
 }
+
+// The setting with a datanode's directories is a list, but the name of a store's folder is not.
+func TestCommaInTheFolder(t *testing.T) {
+	parent := t.TempDir()
+	t.Chdir(parent)
+	c := start(t, Options{DataDir: filepath.Join(parent, "photos,videos")})
+	do(t, http.MethodPut, c.Endpoint()+"/bucket", nil)
+	do(t, http.MethodPut, c.Endpoint()+"/bucket/key", []byte("content"))
+	if entries, err := os.ReadDir(parent); err != nil || len(entries) != 1 {
+		t.Errorf("the store has written outside its folder: %v, %v", entries, err)
+	}
+}

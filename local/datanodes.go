@@ -42,6 +42,7 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string,
 	if err != nil {
 		return nil, err
 	}
+	cfg.Dirs = []string{must["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
 	cfg.Address = net.JoinHostPort(c.opts.Host, "0")
 	cfg.Leader, cfg.Nodes, cfg.RunMemory = c.om, c.nodes, cfg.RunMemory/int64(len(c.Folders()))
 	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
