@@ -99,21 +99,23 @@ func (b *background) awaitBackup(ctx context.Context, s *store, since time.Time)
 	})
 }
 
-// awaitFreeing takes the time from om's first order to delete blocks until none is left to delete.
+// awaitFreeing takes the time in which om has orders to delete blocks under way, until none is left to delete. That
+// includes the pauses between its batches, but not the wait for the next regular run.
 func (b *background) awaitFreeing(ctx context.Context, s *store) error {
-	const period = 20 * time.Millisecond
-	err := await(ctx, "orders to delete blocks", period, func() (bool, error) {
-		orders, err := metric(s.web, "ozone_om_pending_orders")
-		return orders > 0, err
-	})
-	if err != nil {
-		return err
-	}
-	began := time.Now().Add(-period)
+	const period, longestPause = 20 * time.Millisecond, 10 * time.Second
+	var busy time.Duration
+	var seen time.Time
 	return await(ctx, "the deletion of all blocks", period, func() (bool, error) {
-		b.freed = deletions / time.Since(began).Seconds()
-		backlog, err := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
-		return backlog == 0, err
+		orders, err := metric(s.web, "ozone_om_pending_orders")
+		if orders > 0 {
+			if pause := time.Since(seen); pause < longestPause {
+				busy += pause - period
+			}
+			busy, seen = busy+period, time.Now()
+			b.freed = deletions / busy.Seconds()
+		}
+		backlog, failed := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
+		return busy > 0 && backlog == 0, errors.Join(err, failed)
 	})
 }
 
