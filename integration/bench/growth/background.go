@@ -27,22 +27,21 @@ const (
 
 // background has the measurements of the work that follows many changes.
 type background struct {
-	backupAge   time.Duration // from the last deletion until a backup of the metadata has it
-	backupBytes int64         // that the backup has grown for each change
-	freed       float64       // blocks per second
-	firstKey    time.Duration // median time of a listing of the emptied folder
-	rangeGet    time.Duration // median time of a GET of one part
+	backupAge time.Duration // from the last deletion until the next file of the backup of the metadata
+	freed     float64       // blocks per second
+	firstKey  time.Duration // median time of a listing of the emptied folder
+	rangeGet  time.Duration // median time of a GET of one part
 }
 
 // measure fills a folder, empties it, and watches what follows.
 func (b *background) measure(ctx context.Context, s *store) error {
-	folder, began := fmt.Sprintf("%08x/deleted/", rand.Uint32()), time.Now()
+	folder := fmt.Sprintf("%08x/deleted/", rand.Uint32())
 	url := s.URL + "/" + bucket + "/"
 	if err := writeAndDelete(ctx, s, folder); err != nil {
 		return err
 	}
 	g, both := errgroup.WithContext(ctx)
-	g.Go(func() error { return b.awaitBackup(both, s, began) })
+	g.Go(func() error { return b.awaitBackup(both, s) })
 	g.Go(func() error { return b.awaitFreeing(both, s) })
 	err := g.Wait()
 	if err != nil {
@@ -78,23 +77,17 @@ func writeAndDelete(ctx context.Context, s *store, folder string) error {
 	return err
 }
 
-// awaitBackup waits for the next file of the datanode's backup of om, and adds up the changes that it has got since a time.
-func (b *background) awaitBackup(ctx context.Context, s *store, since time.Time) error {
+// awaitBackup waits for the next file of the datanode's backup of om.
+func (b *background) awaitBackup(ctx context.Context, s *store) error {
 	changed := time.Now()
 	return await(ctx, "the backup of the metadata", time.Second/4, func() (bool, error) {
 		bases, _ := filepath.Glob(s.dir + "/datanode-1/om-backup/*.ozbackup") // the patterns are valid
 		changes, _ := filepath.Glob(s.dir + "/datanode-1/om-backup/*.changes/*.ozbackup")
-		var bytes int64
-		for i, name := range append(changes, bases...) {
-			info, err := os.Stat(name)
-			if err != nil || info.ModTime().Before(since) {
-				continue
-			}
-			if b.backupAge = max(b.backupAge, info.ModTime().Sub(changed)); i < len(changes) {
-				bytes += info.Size()
+		for _, name := range append(changes, bases...) {
+			if info, err := os.Stat(name); err == nil {
+				b.backupAge = max(b.backupAge, info.ModTime().Sub(changed))
 			}
 		}
-		b.backupBytes = bytes / deletions
 		return b.backupAge > 0, nil
 	})
 }
@@ -106,15 +99,15 @@ func (b *background) awaitFreeing(ctx context.Context, s *store) error {
 	var busy time.Duration
 	var seen time.Time
 	return await(ctx, "the deletion of all blocks", period, func() (bool, error) {
-		orders, err := metric(s.web, "ozone_om_pending_orders")
-		if orders > 0 {
+		backlog, err := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
+		orders, failed := metric(s.web, "ozone_om_pending_orders")
+		if backlog > 0 && orders > 0 {
 			if pause := time.Since(seen); pause < longestPause {
 				busy += pause - period
 			}
 			busy, seen = busy+period, time.Now()
 			b.freed = deletions / busy.Seconds()
 		}
-		backlog, failed := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
 		return busy > 0 && backlog == 0, errors.Join(err, failed)
 	})
 }

@@ -4,7 +4,7 @@
 // which other work on the machine hardly changes.
 //
 //	growth [-ozone bin/ozone] [-keys 10000,100000,1000000,10000000,100000000]
-//	       [-time 3s] [-dir DIR] [-plot growth.svg]
+//	       [-time 3s] [-dir DIR] [-join=false] [-plot growth.svg]
 package main
 
 import (
@@ -53,17 +53,18 @@ func main() {
 	keys := flag.String("keys", "10000,100000,1000000,10000000,100000000", "numbers of keys, in ascending order")
 	length := flag.Duration("time", 3*time.Second, "length of each measurement; the median of three counts")
 	dir := flag.String("dir", "", "a folder that keeps the stores, so that the next run need not fill them again")
+	joins := flag.Bool("join", true, "measure an om that joins, which needs room for three more copies of the metadata")
 	plot := flag.String("plot", "", "SVG file to write")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, *ozone, *keys, *dir, *plot, *length); err != nil {
+	if err := run(ctx, *ozone, *keys, *dir, *plot, *length, *joins); err != nil {
 		fmt.Fprintln(os.Stderr, "growth:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, ozone, keys, stores, plot string, length time.Duration) (err error) {
+func run(ctx context.Context, ozone, keys, stores, plot string, length time.Duration, joins bool) (err error) {
 	if stores == "" {
 		if stores, err = os.MkdirTemp("", "growth-*"); err != nil {
 			return err
@@ -84,14 +85,13 @@ func run(ctx context.Context, ozone, keys, stores, plot string, length time.Dura
 		if err != nil {
 			return fmt.Errorf("write %d keys: %w", s.keys, err)
 		}
-		if err = s.measure(ctx, ozone, dir, length); err == nil {
-			fmt.Fprintf(os.Stderr, "%+v\n", s)
+		if err = s.measure(ctx, ozone, dir, length); err == nil && joins {
 			err = s.join.measure(ctx, filepath.Dir(ozone), dir)
 		}
 		if err != nil {
 			return fmt.Errorf("with %d keys: %w", s.keys, err)
 		}
-		fmt.Fprintf(os.Stderr, "%+v\n", s.join)
+		fmt.Fprintf(os.Stderr, "%+v\n", s)
 		sizes = append(sizes, s)
 	}
 	if err := printTable(sizes); err != nil || plot == "" {
@@ -172,13 +172,13 @@ func printTable(sizes []size) error {
 			s.put.rate, s.put.cpu, s.get.rate, s.get.cpu, s.list.rate, s.list.cpu/1000,
 			s.start.Seconds(), humanize.IBytes(uint64(s.memory)), humanize.IBytes(uint64(s.disk)))
 	}
-	fmt.Fprintln(w, "\n| keys\t| an om joins: snapshots, time, its processor time\t| PUTs meanwhile\t| backup: age, bytes for an object\t"+
+	fmt.Fprintln(w, "\n| keys\t| an om joins: snapshots, time, its processor time\t| PUTs meanwhile\t| next backup\t"+
 		"| blocks freed\t| emptied folder\t| range GET\t|")
 	fmt.Fprintln(w, "|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|")
 	for _, s := range sizes {
 		j, b := s.join, s.background
-		fmt.Fprintf(w, "| %s\t| %d, %.0f s, %.1f s\t| %.0f/s\t| %.0f s, %d\t| %.0f/s\t| %.2f ms\t| %.2f ms\t|\n", humanize.Comma(int64(s.keys)),
-			j.snapshots, j.took.Seconds(), j.cpu.Seconds(), j.rate, b.backupAge.Seconds(), b.backupBytes, b.freed,
+		fmt.Fprintf(w, "| %s\t| %d, %.0f s, %.1f s\t| %.0f/s\t| %.0f s\t| %.0f/s\t| %.2f ms\t| %.2f ms\t|\n", humanize.Comma(int64(s.keys)),
+			j.snapshots, j.took.Seconds(), j.cpu.Seconds(), j.rate, b.backupAge.Seconds(), b.freed,
 			b.firstKey.Seconds()*1000, b.rangeGet.Seconds()*1000)
 	}
 	return w.Flush()
