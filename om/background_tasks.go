@@ -17,7 +17,7 @@ const never = time.Duration(math.MaxInt64 / 4)
 
 // backgroundTasks returns all background work of the leader, except the delivery of events.
 func (s *Server) backgroundTasks() []*tasks.Task {
-	const containers, rows, rules = "containers", "rows", "lifecycle"
+	const containers, rows, rules, missing = "containers", "rows", "lifecycle", "missing objects"
 	cleanup := s.cfg.Lifecycle.UploadInterval
 	all := []*tasks.Task{
 		{Name: "watch datanodes", Lane: containers, Batch: s.inTerm(s.watchDatanodes)},
@@ -29,7 +29,11 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 		})},
 		{
 			Name: "repair replicas", Lane: containers, Batch: s.inTerm(s.repairReplicas),
-			Every: never, Due: s.repairIsDue,
+			Every: never, Due: s.repairIsDue, Oldest: s.oldestRepair,
+		},
+		{
+			Name: "count missing objects", Lane: missing, Every: time.Second, Long: true,
+			Batch: s.inTerm(func(ctx context.Context, t *leaderState) error { return t.repair.WatchMissing(ctx) }),
 		},
 		{
 			Name: "delete freed blocks", Lane: containers, Batch: s.inTerm(s.deleteFreed),
@@ -89,6 +93,13 @@ func (s *Server) watchDatanodes(_ context.Context, t *leaderState) error {
 func (s *Server) repairIsDue(last time.Time) bool {
 	t := s.currentTerm()
 	return t != nil && t.repair.Due(time.Now(), last)
+}
+
+func (s *Server) oldestRepair() time.Duration {
+	if t := s.currentTerm(); t != nil {
+		return t.repair.LongestShortage()
+	}
+	return 0
 }
 
 func (s *Server) repairReplicas(ctx context.Context, t *leaderState) error {

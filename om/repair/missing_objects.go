@@ -234,7 +234,7 @@ func firstMissing(blocks []*commonpb.Block, missing map[uint64]*missingBlocks) *
 	return nil
 }
 
-// loggedMissing is what watchMissing found last.
+// loggedMissing is what WatchMissing found last.
 type loggedMissing struct {
 	at         time.Time
 	version    uint64          // of the missingIndex
@@ -242,13 +242,14 @@ type loggedMissing struct {
 	containers uint64          // without any replica, or with too few shards
 }
 
-// watchMissing counts the missing objects for the metrics and logs the names of new ones. It does this
-// when something has changed, and once a minute while objects are missing.
-func (m *Manager) watchMissing(ctx context.Context, now time.Time) error {
+// WatchMissing counts the missing objects for the metrics and logs the names of new ones. It does this
+// when something has changed, and once a minute while objects are missing. It reads the row of each, which can take
+// minutes in a large store, so rounds do not wait for it. Only one call may run at a time.
+func (m *Manager) WatchMissing(ctx context.Context) error {
 	last, version := m.missing.logged, m.missing.version()
 	containers := m.Status().ByHealth[string(evaluation.Missing)]
 	if version == last.version && containers == last.containers &&
-		(len(last.objects) == 0 || now.Sub(last.at) < missingInterval) {
+		(len(last.objects) == 0 || m.now().Sub(last.at) < missingInterval) {
 		return nil
 	}
 	missing, err := m.findMissing()
@@ -275,7 +276,7 @@ func (m *Manager) watchMissing(ctx context.Context, now time.Time) error {
 		m.log.Error().Int("objects", logged).Int("logged", maxMissingLogged).
 			Msg("more objects cannot be read; see ozone admin container report")
 	}
-	m.missing.logged = loggedMissing{now, version, found, containers}
+	m.missing.logged = loggedMissing{m.now(), version, found, containers}
 	m.missing.objects.Store(int64(len(found)))
 	return nil
 }

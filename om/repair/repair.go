@@ -122,10 +122,9 @@ func (m *Manager) Due(now, last time.Time) bool {
 // a time.
 func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) error {
 	m.lag.Store(int64(lag))
-	return errors.Join(m.round(ctx, now), m.watchMissing(ctx, now))
+	return m.round(ctx, now)
 }
 
-// round is one round without the log of missing objects.
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
 	m.running.expire(now)

@@ -3,6 +3,7 @@ package repair
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
@@ -137,6 +138,16 @@ func (a *assessment) warn(log zerolog.Logger, last *assessment) {
 // Status returns the last round's report, with the current number of orders.
 func (m *Manager) Status() *ompb.ReplicationReport {
 	return m.withOrders(proto.CloneOf(m.last.Load().ReplicationReport))
+}
+
+// LongestShortage returns for how long this leader has seen a container with too few replicas or shards, 0 if there was
+// none in the last round.
+func (m *Manager) LongestShortage() (longest time.Duration) {
+	now := m.now()
+	for _, since := range m.last.Load().short {
+		longest = max(longest, now.Sub(since))
+	}
+	return longest
 }
 
 // Replaced reports whether a datanode was dead in the last round, and only containers without a block counted on it.

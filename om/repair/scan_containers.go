@@ -16,6 +16,7 @@ type assessment struct {
 	*tally
 	made     time.Time
 	suspect  map[uint64]time.Time  // time since which a container looks wrong
+	short    map[uint64]time.Time  // time since which a container has too few replicas or shards
 	surplus  map[heldKey]time.Time // time since which a replica or shard can be deleted
 	waiting  map[string]int        // containers that keep a node from going into maintenance
 	doubtful map[uint64]bool       // see ReplicationReport.doubtful
@@ -58,6 +59,7 @@ func (s *survey) newAssessment() *assessment {
 		tally:    newTally(s),
 		made:     s.at,
 		suspect:  map[uint64]time.Time{},
+		short:    map[uint64]time.Time{},
 		surplus:  map[heldKey]time.Time{},
 		waiting:  map[string]int{},
 		late:     map[uint64]bool{},
@@ -78,6 +80,9 @@ func (s *survey) assessor(a *assessment, l *ledger, withOffers bool) func(*ompb.
 		}
 		if v.Suspect {
 			a.suspect[info.Id] = since(last.suspect, info.Id, s.at)
+		}
+		if v.Health == evaluation.UnderReplicated {
+			a.short[info.Id] = since(last.short, info.Id, s.at)
 		}
 		for _, action := range v.Actions {
 			if p := subjectOf(info.Id, action); action.Kind == evaluation.Delete || action.Kind == evaluation.Discard {

@@ -1,0 +1,29 @@
+package repair
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// The age of a shortage grows from round to round, although each round ends without an error.
+func TestLongestShortage(t *testing.T) {
+	f := newSimulatedFleet(t, 3, 10, ompb.Scheme{})
+	if f.runRound(t, 0); f.LongestShortage() != 0 {
+		t.Errorf("with all datanodes: %v", f.LongestShortage())
+	}
+	all := f.beats
+	f.beats = all[1:]
+	for range 3 {
+		f.runRound(t, time.Hour)
+	}
+	if got := f.LongestShortage(); got != 2*time.Hour {
+		t.Errorf("two hours after the first round without a datanode: %v", got)
+	}
+	f.beats = all
+	f.reportAll(t, ompb.Scheme{})
+	if f.runRound(t, time.Second); f.LongestShortage() != 0 {
+		t.Errorf("after its return: %v", f.LongestShortage())
+	}
+}
