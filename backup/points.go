@@ -143,21 +143,6 @@ func Genuine(ctx context.Context, at *place.Place, points []Point) (_ []Point, j
 	return points, junk, nil
 }
 
-// fitsAmong reports whether a file that does not decrypt may once have been a point beside the genuine ones. It was not
-// if one of them has its number, if its chain is older than their parents, or if its time lies in the future. Otherwise
-// nothing tells junk from damage.
-func (p Point) fitsAmong(genuine []Point) bool {
-	early, late := len(genuine) > 0, time.Until(p.Time) > day
-	for _, g := range genuine {
-		if g.chain == p.chain && g.number == p.number {
-			return false
-		}
-		early = early && p.chain.start < min(g.chain.start, g.chain.parent) // noParent is sorted after all stamps
-		late = late && p.Time.Sub(g.Time) > day
-	}
-	return len(genuine) == 0 || !(early || late)
-}
-
 // Loaded is a point with the files that it consists of.
 type Loaded struct {
 	Point

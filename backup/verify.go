@@ -176,7 +176,9 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		return v, err
 	}
 	points = slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
-		foreign := junk[p] != nil && !p.fitsAmong(genuine)
+		// A chain has one point with each number. Nothing else tells junk from damage.
+		hasItsNumber := func(g Point) bool { return g.chain == p.chain && g.number == p.number }
+		foreign := junk[p] != nil && slices.ContainsFunc(genuine, hasItsNumber)
 		if foreign {
 			v.Junk = append(v.Junk, junk[p])
 		}

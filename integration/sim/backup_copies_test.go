@@ -233,7 +233,8 @@ func TestJunkAmongThePoints(t *testing.T) {
 		c.close()
 		at, points := v.points()
 		verdict, err := backup.Verify(v.ctx(), at, points, func(int) {})
-		if err != nil || verdict.Broken != nil || len(verdict.Junk) != len(junk) {
+		// Only four have the number of a true point. The others could be damaged, even those before the "first" chain.
+		if err != nil || len(verdict.Junk) != 4 || len(verdict.Broken) != len(junk)-4 || len(verdict.Intact) != len(points)-len(junk) {
 			t.Fatalf("%+v, %v", verdict, err)
 		}
 		for _, p := range verdict.Intact {
