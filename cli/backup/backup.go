@@ -169,17 +169,23 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 			for _, damage := range v.Damage {
 				fmt.Fprintln(s.Err, damage)
 			}
-			newest := ""
-			if len(v.Intact) > 0 {
-				newest = timeOf(v.Intact[len(v.Intact)-1])
-			}
-			advice := `Delete the damaged files and restart the store, or repeat "ozone backup run": new points ` +
-				"are then complete"
-			if len(v.Damage) == 0 {
-				advice = `They lack objects that the store could not read: see "ozone admin container report"`
-			}
-			return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. %s",
-				len(v.Broken), len(v.Broken)+len(v.Intact), cmp.Or(newest, "none"), advice)
+			return brokenPoints(v)
 		},
 	}
+}
+
+// brokenPoints says what to do about them. A damaged pack may have the only copy of many intact objects.
+func brokenPoints(v backup.Verdict) error {
+	newest := "none"
+	if len(v.Intact) > 0 {
+		newest = timeOf(v.Intact[len(v.Intact)-1])
+	}
+	advice := "Keep the damaged files, because a restore still reads their intact parts. Only if the original store " +
+		`still runs and has all its objects, move them aside and restart it, or repeat "ozone backup run": new ` +
+		"points are then complete"
+	if len(v.Damage) == 0 {
+		advice = `They lack objects that the store could not read: see "ozone admin container report"`
+	}
+	return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. %s",
+		len(v.Broken), len(v.Broken)+len(v.Intact), newest, advice)
 }
