@@ -117,6 +117,9 @@ func (s *Service) step(ctx context.Context) error {
 		if !errors.Is(s.checked, place.ErrDamaged) {
 			s.checked = nil // it has had the same cause, and is repeated
 		}
+		if w.damaged {
+			s.note(func() { s.complete = time.Time{} })
+		}
 		s.failing = cmp.Or(s.failing, began)
 		return err
 	}

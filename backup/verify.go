@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/client"
 	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
@@ -89,8 +90,7 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		return c, err
 	}
 	if c.Damage = append(c.Damage, sortedErrors(damaged)...); len(c.Damage) > 0 {
-		w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
-		w.header, w.unsaved, w.damaged = ombackup.Header{}, 0, true
+		w.doWithout(damaged)
 	}
 	if hidden := cmp.Or(ofPoints, ofPacks); w.damaged || hidden != nil { // older points may be the last intact ones
 		return c, hidden
@@ -105,6 +105,38 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 		}
 	}
 	return c, err
+}
+
+// doWithout makes the next point a base that needs none of the damaged files.
+func (w *Writer) doWithout(damaged map[string]error) {
+	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
+	w.header, w.unsaved, w.damaged = ombackup.Header{}, 0, true
+}
+
+// verifyMissing reads the packs with the blocks that a restored store lacks, because the restore has probably found
+// them damaged. A Writer reads each of them once.
+func (w *Writer) verifyMissing(ctx context.Context) error {
+	suspects := map[*backuppb.Pack]bool{}
+	note := func(o client.MissingObject) error {
+		for at := range w.catalog.pieces(o.Container, o.Local, o.Local) {
+			if !w.cleared[at.pack] {
+				suspects[at.pack] = true
+			}
+		}
+		return nil
+	}
+	c := w.store.Client
+	if err := cmp.Or(c.MissingObjects(ctx, note), c.MissingPastVersions(ctx, note)); err != nil {
+		return err
+	}
+	damaged, err := verifyFiles(ctx, w.at, slices.Collect(maps.Keys(suspects)), func(int) {})
+	if len(damaged) > 0 {
+		w.doWithout(damaged)
+	}
+	if err == nil {
+		maps.Copy(w.cleared, suspects)
+	}
+	return err
 }
 
 // strayPoints is how many points a gateway may add after it has lost the lease.

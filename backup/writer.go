@@ -65,6 +65,8 @@ type Writer struct {
 	failed   bool     // the last round
 	lost     []wanted // what the newest point lacks
 
+	cleared map[*backuppb.Pack]bool // packs that verifyMissing need not read again
+
 	last       Point           // the newest point that is known; zero if there is none
 	complete   time.Time       // its time when the Writer was made, unless it lacks blocks
 	header     ombackup.Header // of that point; zero: its chain cannot be continued
@@ -92,6 +94,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
 	w.catalog, w.chains, w.watched = NewCatalog(nil), map[chain]bool{}, time.Now()
+	w.cleared = map[*backuppb.Pack]bool{}
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
@@ -191,6 +194,11 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 	}
 	if w.at.OnDisk() && w.header.Index > 0 { // even if nothing has changed: the points may be on another disk now
 		if _, err := w.at.MendKey(ctx, w.last.Name()); err != nil {
+			return err
+		}
+	}
+	if state.Restoring || state.Lacking {
+		if err := w.verifyMissing(ctx); err != nil {
 			return err
 		}
 	}

@@ -65,6 +65,7 @@ type MissingObject struct {
 	Volume, Bucket, Key string // the volume is s3v for all buckets that S3 clients can use
 	VersionID           string // "" for the null version
 	Size                uint64
+	Container, Local    uint64 // the id of its first block that is missing
 	// Nodes are datanodes that may hold the block, and are down or have a failed disk. The
 	// block is lost if there are none.
 	Nodes []string
@@ -95,6 +96,8 @@ func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObjec
 				Key:       o.GetKey(),
 				VersionID: o.GetVersionId(),
 				Size:      o.GetSize(),
+				Container: o.GetBlock().GetContainer(),
+				Local:     o.GetBlock().GetLocal(),
 				Nodes:     o.GetNodes(),
 			}); err != nil {
 				return err

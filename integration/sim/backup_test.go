@@ -626,6 +626,46 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 	}
 }
 
+// TestResumeWithADamagedPack checks that no point of a restored store counts as complete while it needs a pack in which
+// the restore has found damage. The daily check reads too few packs to find it.
+func TestResumeWithADamagedPack(t *testing.T) {
+	testenv.WithoutRace(t)
+	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = 1 << 10 }, func(c *cluster, v *vault) {
+		for i := range 100 {
+			c.store(fmt.Sprint(i), 1<<10)
+		}
+		c.awaitBackup(2 * time.Minute)
+		c.close()
+		at, points := v.points()
+		newest, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		pack := "store/" + newest.Packs()[50].Name
+		v.overwrite(pack, v.files("packs/")[pack])
+		c = v.restoreTo(newSite(v.t, 1, 1<<30), at, points, false)
+		c.awaitProblem(2*time.Minute, "put good copies")
+		c.stop("s3g1")
+		c.backup.PackSize = 1 << 10 // otherwise all packs are tiny, and are sent again
+		c.start("s3g1")
+		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.awaitProblem(3*time.Minute, "could not be read")
+		status, err := c.admin.Status(c.ctx())
+		if _, now := v.points(); err != nil || !status.Jobs[0].Complete.IsZero() || len(now) != len(points) {
+			t.Fatalf("%d points, then %d: %+v, %v", len(points), len(now), status.Jobs, err)
+		}
+		c.awaitProblem(15*time.Minute, "has everything except 1 pieces")
+		var lost []string
+		c.must(c.admin.MissingObjects(c.ctx(), func(o client.MissingObject) error {
+			lost = append(lost, o.Key)
+			return nil
+		}))
+		c.remove(lost[0])
+		c.awaitBackup(3 * time.Minute)
+		if got := v.tryPoint(v.points()); len(got) != 99 {
+			t.Errorf("the complete point has %d objects", len(got))
+		}
+	})
+}
+
 // TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
 func TestFullPlaceIsPruned(t *testing.T) {
 	testenv.Slow(t)
