@@ -28,7 +28,7 @@ const (
 // background has the measurements of the work that follows many changes.
 type background struct {
 	backupAge time.Duration // from the last deletion until the next file of the backup of the metadata
-	freed     float64       // blocks per second
+	freed     time.Duration // processor time for each block
 	firstKey  time.Duration // median time of a listing of the emptied folder
 	rangeGet  time.Duration // median time of a GET of one part
 }
@@ -92,23 +92,19 @@ func (b *background) awaitBackup(ctx context.Context, s *store) error {
 	})
 }
 
-// awaitFreeing takes the time in which om has orders to delete blocks under way, until none is left to delete. That
-// includes the pauses between its batches, but not the wait for the next regular run.
+// awaitFreeing takes the processor time of the whole store until no block is left to delete. That includes whatever else
+// it does meanwhile, such as compactions and the backup.
 func (b *background) awaitFreeing(ctx context.Context, s *store) error {
-	const period, longestPause = 20 * time.Millisecond, 10 * time.Second
-	var busy time.Duration
-	var seen time.Time
-	return await(ctx, "the deletion of all blocks", period, func() (bool, error) {
+	due := time.Now().Add(grace + time.Second)
+	before, err := processorTime(s.PID)
+	if err != nil {
+		return err
+	}
+	return await(ctx, "the deletion of all blocks", 2*time.Second, func() (bool, error) {
 		backlog, err := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
-		orders, failed := metric(s.web, "ozone_om_pending_orders")
-		if backlog > 0 && orders > 0 {
-			if pause := time.Since(seen); pause < longestPause {
-				busy += pause - period
-			}
-			busy, seen = busy+period, time.Now()
-			b.freed = deletions / busy.Seconds()
-		}
-		return busy > 0 && backlog == 0, errors.Join(err, failed)
+		after, failed := processorTime(s.PID)
+		b.freed = (after - before) / deletions
+		return backlog == 0 && time.Now().After(due), errors.Join(err, failed)
 	})
 }
 

@@ -173,12 +173,12 @@ func printTable(sizes []size) error {
 			s.start.Seconds(), humanize.IBytes(uint64(s.memory)), humanize.IBytes(uint64(s.disk)))
 	}
 	fmt.Fprintln(w, "\n| keys\t| an om joins: snapshots, time, its processor time\t| PUTs meanwhile\t| next backup\t"+
-		"| blocks freed\t| emptied folder\t| range GET\t|")
+		"| freeing a block\t| emptied folder\t| range GET\t|")
 	fmt.Fprintln(w, "|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|--:\t|")
 	for _, s := range sizes {
 		j, b := s.join, s.background
-		fmt.Fprintf(w, "| %s\t| %d, %.0f s, %.1f s\t| %.0f/s\t| %.0f s\t| %.0f/s\t| %.2f ms\t| %.2f ms\t|\n", humanize.Comma(int64(s.keys)),
-			j.snapshots, j.took.Seconds(), j.cpu.Seconds(), j.rate, b.backupAge.Seconds(), b.freed,
+		fmt.Fprintf(w, "| %s\t| %d, %.0f s, %.1f s\t| %.0f/s\t| %.0f s\t| %d µs\t| %.2f ms\t| %.2f ms\t|\n", humanize.Comma(int64(s.keys)),
+			j.snapshots, j.took.Seconds(), j.cpu.Seconds(), j.rate, b.backupAge.Seconds(), b.freed.Microseconds(),
 			b.firstKey.Seconds()*1000, b.rangeGet.Seconds()*1000)
 	}
 	return w.Flush()

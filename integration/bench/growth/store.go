@@ -17,6 +17,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
+// grace is the time for which the blocks of deleted objects are kept.
+const grace = 20 * time.Second
+
 // store is a running `ozone local run`.
 type store struct {
 	*bench.Server
@@ -32,7 +35,7 @@ func coldStart(ctx context.Context, ozone, dir string) (*store, time.Duration, e
 	}
 	began := time.Now()
 	server, err := bench.Start(ctx, ozone, "local", "run", "--data-dir", dir, "--s3g-port", "0", "--om-port", "0",
-		"-D", "ozone.om.http-address="+web, "-D", "mini.om.undo.window=0s", "-D", "ozone.om.block.deleting.grace=20s")
+		"-D", "ozone.om.http-address="+web, "-D", "mini.om.undo.window=0s", "-D", "ozone.om.block.deleting.grace="+grace.String())
 	if err != nil {
 		return nil, 0, err
 	}
