@@ -10,6 +10,13 @@ import (
 // The age of a shortage grows from round to round, although each round ends without an error.
 func TestLongestShortage(t *testing.T) {
 	f := newSimulatedFleet(t, 3, 10, ompb.Scheme{})
+	type visit = func(*ompb.ContainerInfo, func() bool)
+	withBlocks := func(each visit) visit {
+		return func(info *ompb.ContainerInfo, _ func() bool) { each(info, func() bool { return true }) }
+	}
+	loadAll, loadOne := f.loadContainers, f.loadContainer
+	f.loadContainers = func(each visit) error { return loadAll(withBlocks(each)) }
+	f.loadContainer = func(id uint64, each visit) error { return loadOne(id, withBlocks(each)) }
 	if f.runRound(t, 0); f.LongestShortage() != 0 {
 		t.Errorf("with all datanodes: %v", f.LongestShortage())
 	}
