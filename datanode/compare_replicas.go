@@ -28,6 +28,7 @@ type comparison struct {
 
 	mu         sync.Mutex
 	due        bool // all containers have to be compared
+	running    bool
 	leader     leadership
 	incomplete map[uint64]bool // containers
 }
@@ -93,6 +94,20 @@ func (c *comparison) set(container uint64, incomplete bool) {
 	c.report(container)
 }
 
+// remember records that a repair has left a replica incomplete. The leader knows that, but the next one does not.
+func (c *comparison) remember(container uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.incomplete[container] = true
+}
+
+// progress returns whether a comparison is due or running, and the term whose leader gets the results.
+func (c *comparison) progress() (comparing bool, term uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.due || c.running, c.leader.term
+}
+
 // run compares all containers when that is due, until ctx ends.
 func (c *comparison) run(ctx context.Context) {
 	if c.s.cfg.Leader == nil {
@@ -105,13 +120,16 @@ func (c *comparison) run(ctx context.Context) {
 			return
 		}
 		c.mu.Lock()
-		c.due = false
+		c.due, c.running = false, true
 		c.mu.Unlock()
 		reports, _, _ := c.s.set.Reports(0)
 		start := time.Now()
 		for _, r := range reports {
 			c.container(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
 		}
+		c.mu.Lock()
+		c.running = ctx.Err() != nil
+		c.mu.Unlock()
 		c.s.log.Info().Int("containers", len(reports)).
 			Dur("took", time.Since(start)).Msg("containers compared with om's list")
 	}

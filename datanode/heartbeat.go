@@ -210,6 +210,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	}
 	l.sent++
 	latest := l.s.latest.get()
+	comparing, term := l.s.compare.progress() // before the bad blocks, which hold its results
 	hb := &dnpb.Heartbeat{
 		Process: l.process, Sequence: l.sent, Level: dnpb.Level, Shards: shards, OldShards: old,
 		DoneOrders: done, FailedOrders: fails, BadBlocks: l.s.bad.next(),
@@ -219,6 +220,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 		OldBackupNs: int64(l.s.backup.late()),
 		TimeNs:      time.Now().UnixNano(), BootId: l.s.bootID,
 	}
+	hb.Comparing, hb.ReportedTerm = comparing || len(hb.BadBlocks) == maxBadSent, term
 	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)
 	return hb, now
 }

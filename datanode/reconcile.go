@@ -63,6 +63,9 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 		// not know of it, for example because the datanode came back with another id.
 		err = cmp.Or(o.s.set.CloseLog(ctx, log), err)
 	}
+	if whole && errors.Is(err, ozerr.BlockNotFound) {
+		o.s.compare.remember(what.GetContainer())
+	}
 	if err == nil && whole {
 		o.s.compare.set(what.GetContainer(), false)
 		if derr := o.s.set.RemoveSpares(log); derr != nil {

@@ -61,15 +61,15 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	})
 	if err != nil || out.Restore == nil {
 		return out, err
-	} else if !out.Restoring {
-		if out.Lacking = t.repair.LacksBlocks(); out.Lacking && req.Address != "" {
-			err = t.retryBackup(req.Address)
-		}
-		return out, err
 	}
-	if len(b.reports) == 0 {
+	if out.Restoring && len(b.reports) == 0 {
+		if err := s.endRestore(ctx, t); err != nil {
+			return nil, err
+		}
 		out.Restoring = false
-		return out, s.endRestore(ctx, t)
+	}
+	if !out.Restoring {
+		return out, t.afterRestore(out, req.Address)
 	}
 	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
 		returns := time.Since(b.heard) > backupSilence
@@ -88,6 +88,17 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		out.BytesLeft += r.UsedBytes
 	}
 	return out, err
+}
+
+// afterRestore adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".
+func (t *leaderState) afterRestore(out *ompb.BackupState, address string) (err error) {
+	if out.Checking, out.Lacking, err = t.repair.Checking(); err != nil || !t.repair.LacksBlocks() {
+		return err
+	}
+	if out.Lacking = true; address != "" {
+		return t.retryBackup(address)
+	}
+	return nil
 }
 
 // retryBackup looks for missing blocks in the backup again, because somebody may have put back a good copy of a damaged

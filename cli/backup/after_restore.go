@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -60,6 +61,21 @@ restore also goes on without this command.
 	}
 }
 
+// awaitChecks returns when om knows which blocks are missing. After a start or an election it has to find out again.
+func awaitChecks(ctx context.Context, s *cli.Session, c *client.Client) (waited bool, err error) {
+	for polls := 0; ; polls++ {
+		if state, err := c.BackupState(ctx, &ompb.GetBackupState{}); err != nil || !state.Checking {
+			return polls > 0, err
+		}
+		if polls == 20 {
+			_, _ = fmt.Fprintln(s.Err, "Waiting until all datanodes have compared their blocks with the metadata.")
+		}
+		if !ticks.Sleep(ctx, time.Second/2) {
+			return true, ctx.Err()
+		}
+	}
+}
+
 // reportEnd fails if the restore has ended without some objects.
 func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	lost := func(client.MissingObject) error {
@@ -67,7 +83,13 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 			`backup lacks them: "ozone admin container report" lists them, and "ozone backup verify" the `+
 			"damaged files. Put good copies of those back: the store reads them within an hour, or after a restart")
 	}
-	err := cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost))
+	again := true
+	_, err := awaitChecks(ctx, s, c)
+	for err == nil && again { // a new leader may have answered meanwhile
+		if err = cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost)); err == nil {
+			again, err = awaitChecks(ctx, s, c)
+		}
+	}
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 

@@ -588,8 +588,9 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 	testenv.WithoutRace(t)
 	for _, x := range []struct {
 		disks, packs int
-		restart      bool
-	}{{1, 1, false}, {1, 1, true}, {1, 2, true}, {4, 1, false}, {4, 2, false}} {
+		restart, get bool
+	}{{1, 1, false, false}, {1, 1, true, false}, {1, 2, true, false}, {4, 1, false, false}, {4, 2, false, false},
+		{1, 2, false, true}, {4, 2, false, true}} {
 		t.Run(fmt.Sprintf("%+v", x), func(t *testing.T) {
 			withBackup(t, false, nil, func(c *cluster, v *vault) {
 				want := objects{}
@@ -611,11 +612,17 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 				if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil || state.Restoring {
 					t.Fatalf("the restore has not ended: %v, %v", state, err)
 				}
+				if x.get {
+					c.readLost(want)
+					time.Sleep(10 * time.Second)
+				}
 				if v.must(at.Write(v.ctx(), pack.Name, good, time.Time{})); x.restart {
 					c.stop("s3g1", "om1", "dn1")
 					c.startSite()
 				}
-				time.Sleep(5 * time.Minute)
+				if time.Sleep(5 * time.Minute); x.get { // the failed repairs have made the pauses longer
+					time.Sleep(10 * time.Minute)
+				}
 				v.set(func() { v.down = true })
 				if status, err := c.admin.Status(c.ctx()); err != nil || strings.Contains(fmt.Sprint(status.Problems), "cannot be read") {
 					t.Fatalf("%v, %v", status.Problems, err)
@@ -662,6 +669,56 @@ func TestResumeWithADamagedPack(t *testing.T) {
 		c.awaitBackup(3 * time.Minute)
 		if got := v.tryPoint(v.points()); len(got) != 99 {
 			t.Errorf("the complete point has %d objects", len(got))
+		}
+	})
+}
+
+// readLost reads all objects, of which some must be unreadable.
+func (c *cluster) readLost(all objects) {
+	c.t.Helper()
+	lost := false
+	for key := range all {
+		o, err := c.admin.GetObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: key}, "")
+		c.must(err)
+		r := c.admin.ReadObject(c.ctx(), o, 0, -1)
+		_, err = io.Copy(io.Discard, r)
+		lost = errors.Join(err, r.Close()) != nil || lost
+	}
+	if !lost {
+		c.t.Fatal("all objects can be read")
+	}
+}
+
+// TestLossIsKnownAfterARestart asks what "ozone backup wait" asks, at once after each restart.
+func TestLossIsKnownAfterARestart(t *testing.T) {
+	testenv.WithoutRace(t)
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		for _, key := range []string{"a", "b"} {
+			c.store(key, 700<<10)
+			c.awaitBackup(2 * time.Minute)
+		}
+		c.close()
+		at, points := v.points()
+		newest, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		pack := "store/" + newest.Packs()[0].Name
+		v.overwrite(pack, v.files("packs/")[pack])
+		c = v.restoreTo(newSite(v.t, 1, 1<<30), at, points, false)
+		for _, restarted := range [][]string{nil, {"om1"}, {"om1", "dn1"}} {
+			c.stop(restarted...)
+			c.start(restarted...)
+			c.await("om knows what is missing", time.Minute, func() error {
+				state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{})
+				if err != nil || state.Restoring || state.Checking {
+					return fmt.Errorf("%v, %v", state, err)
+				}
+				return nil
+			})
+			missing := 0
+			c.must(c.admin.MissingObjects(c.ctx(), func(client.MissingObject) error { missing++; return nil }))
+			if missing != 1 {
+				t.Fatalf("after a restart of %v, %d objects are missing, want 1", restarted, missing)
+			}
 		}
 	})
 }

@@ -58,6 +58,13 @@ func (d *damage) containers() map[uint64]bool {
 	return setOf(slices.Collect(maps.Keys(d.checks)))
 }
 
+// pending returns the checks by container.
+func (d *damage) pending() map[uint64]*check {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.checks)
+}
+
 // check is a comparison of a container's replicas with om's list of blocks.
 type check struct {
 	ordered map[string]bool // by node

@@ -122,6 +122,35 @@ func (m *Manager) LacksBlocks() bool {
 	return m.missing.count > 0 || containers > 0
 }
 
+// Checking reports whether blocks may be missing that this leader does not know of yet: a datanode has not reported its
+// incomplete replicas, or their check has not ended. fetching reports whether such a check needs the backup: one
+// complete shard removes its container from the missingIndex, but the others still have to read from there.
+//
+// A finding passes from the datanode to a check, to an order and to the missingIndex, and arrives at each before it
+// leaves the last. They are read in the same order.
+func (m *Manager) Checking() (checking, fetching bool, err error) {
+	s := m.survey(m.now(), nil)
+	for id, n := range s.datanodes {
+		done, _ := m.compared.Load(id)
+		checking = checking || (n.Health != fleet.Dead && done != true)
+	}
+	checks := m.damage.pending()
+	m.running.addChecks(checks)
+	for id, k := range checks {
+		if !k.urgent || m.missing.has(id) || fetching || (checking && k.backup == nil) {
+			continue
+		}
+		c, known, err := s.find(id)
+		if err != nil {
+			return false, false, err
+		}
+		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
+			checking, fetching = true, k.backup != nil
+		}
+	}
+	return checking, fetching, nil
+}
+
 // FetchMissing has each container with missing blocks repaired once, with a backup as a further source.
 func (m *Manager) FetchMissing(backup *commonpb.Node) error {
 	missing, err := m.findMissing()

@@ -99,6 +99,17 @@ func (r *running) has(p replicaKey) bool {
 	return r.tasks[p] != nil
 }
 
+// addChecks adds the urgent checks whose orders are running, by container.
+func (r *running) addChecks(to map[uint64]*check) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p, t := range r.tasks {
+		if k := t.check; k != nil && k.urgent && (to[p.container] == nil || to[p.container].backup == nil) {
+			to[p.container] = k
+		}
+	}
+}
+
 // size returns the number of running orders and their estimated bytes.
 func (r *running) size() (tasks int, bytes uint64) {
 	r.mu.Lock()
@@ -193,6 +204,10 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 		t.done, t.lacks = true, true
 	default:
 		r.giveUp(p, t, r.now())
+		if k := t.check; k != nil && k.urgent && !lost && !r.missing.has(p.container) &&
+			r.failures[p].count < hopelessAfter { // it is still unknown whether blocks are missing
+			r.damage.begin([]uint64{p.container}, true, k.backup)
+		}
 	}
 }
 

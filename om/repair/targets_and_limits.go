@@ -21,6 +21,7 @@ type step struct {
 	sources           []source // Copy, Repair, Rebuild: to read from, the best first
 	bytes             uint64   // Copy, Rebuild: estimated
 	locals            []uint64 // Repair: of these blocks only
+	check             *check   // Repair: the check that it belongs to, or nil
 	balance           bool     // the balancer's
 	converts          bool     // Copy, Rebuild: of another scheme than the container has
 	before            []string // Switch: the members until now
@@ -332,6 +333,12 @@ func (p *plan) replaceBlocks() error {
 		if member && p.view.Health(at.node) == fleet.Dead {
 			continue // it may come back; if not, it is replaced
 		}
+		// Both wait for the same pause after a failure. If this repair always came first, a lost block would keep the
+		// only step that reads from the backup from getting its turn.
+		k := p.damage.check(at.container)
+		if member && k != nil && k.backup != nil && !k.ordered[at.node] && c.Info.State >= dnpb.ContainerState_CLOSED {
+			continue
+		}
 		// Without sources the datanode only verifies the blocks and reports those that are lost. A
 		// damaged replica would be rewritten, which needs a source.
 		if !member || p.beyondRepair(c, at.node) {
@@ -369,7 +376,7 @@ func (p *plan) check(c evaluation.Container, running *check) {
 			now.more = true
 			continue
 		}
-		if running.backup != nil {
+		if s.check = running; running.backup != nil {
 			s.sources = append(s.sources, source{Node: running.backup})
 		}
 		now.steps = append(now.steps, s)

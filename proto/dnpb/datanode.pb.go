@@ -1196,7 +1196,10 @@ type Heartbeat struct {
 	Level     uint32         `protobuf:"varint,180,opt,name=level,proto3" json:"level,omitempty"`
 	OldShards []*ShardReport `protobuf:"bytes,181,rep,name=old_shards,json=oldShards,proto3" json:"old_shards,omitempty"` // only with full_report
 	// Like containers. They have a field of their own, so that an older om does not count them as replicas.
-	Shards        []*ContainerReport `protobuf:"bytes,182,rep,name=shards,proto3" json:"shards,omitempty"`
+	Shards []*ContainerReport `protobuf:"bytes,182,rep,name=shards,proto3" json:"shards,omitempty"`
+	// There may be incomplete replicas that neither this heartbeat nor an earlier one has reported.
+	Comparing     bool   `protobuf:"varint,183,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	ReportedTerm  uint64 `protobuf:"varint,184,opt,name=reported_term,json=reportedTerm,proto3" json:"reported_term,omitempty"` // the term of the leader that gets those reports; older datanodes send 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1397,6 +1400,20 @@ func (x *Heartbeat) GetShards() []*ContainerReport {
 		return x.Shards
 	}
 	return nil
+}
+
+func (x *Heartbeat) GetComparing() bool {
+	if x != nil {
+		return x.Comparing
+	}
+	return false
+}
+
+func (x *Heartbeat) GetReportedTerm() uint64 {
+	if x != nil {
+		return x.ReportedTerm
+	}
+	return 0
 }
 
 type OrderFailure struct {
@@ -2427,7 +2444,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"disk_bytes\x18\x04 \x01(\x04R\tdiskBytes\x12\x16\n" +
 	"\x06blocks\x18\x06 \x01(\x04R\x06blocks\x12\x18\n" +
 	"\adamaged\x18\t \x01(\bR\adamagedJ\x04\b\x05\x10\x06J\x04\b\a\x10\bJ\x04\b\b\x10\tJ\x04\b\n" +
-	"\x10\v\"\xf5\x06\n" +
+	"\x10\v\"\xba\a\n" +
 	"\tHeartbeat\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.ozone.common.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2460,7 +2477,9 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05level\x18\xb4\x01 \x01(\rR\x05level\x12;\n" +
 	"\n" +
 	"old_shards\x18\xb5\x01 \x03(\v2\x1b.ozone.datanode.ShardReportR\toldShards\x128\n" +
-	"\x06shards\x18\xb6\x01 \x03(\v2\x1f.ozone.datanode.ContainerReportR\x06shards\"^\n" +
+	"\x06shards\x18\xb6\x01 \x03(\v2\x1f.ozone.datanode.ContainerReportR\x06shards\x12\x1d\n" +
+	"\tcomparing\x18\xb7\x01 \x01(\bR\tcomparing\x12$\n" +
+	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\"^\n" +
 	"\fOrderFailure\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +

@@ -176,6 +176,7 @@ type BackupState struct {
 	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
 	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
+	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +284,13 @@ func (x *BackupState) GetPurgedNs() int64 {
 func (x *BackupState) GetLacking() bool {
 	if x != nil {
 		return x.Lacking
+	}
+	return false
+}
+
+func (x *BackupState) GetChecking() bool {
+	if x != nil {
+		return x.Checking
 	}
 	return false
 }
@@ -437,7 +445,7 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
-	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\xd0\x02\n" +
+	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\xec\x02\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -452,7 +460,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\brecovery\x18\t \x01(\x04R\brecovery\x12\x1b\n" +
 	"\tpurged_ns\x18\n" +
 	" \x01(\x03R\bpurgedNs\x12\x18\n" +
-	"\alacking\x18\v \x01(\bR\alacking\"\x14\n" +
+	"\alacking\x18\v \x01(\bR\alacking\x12\x1a\n" +
+	"\bchecking\x18\f \x01(\bR\bchecking\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
