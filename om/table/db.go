@@ -7,7 +7,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -27,16 +26,16 @@ type position struct{ index, term uint64 }
 // DB is om's metadata store. There can be any number of Views, but only one Update at a time. All
 // methods are safe for concurrent use.
 type DB struct {
-	dir      string
-	options  badger.Options
-	b        *badger.DB // changes only while there is no transaction and no Barrier, and so does unverified
-	ro       bool
-	sync     func(path string) error // atomicfile.Sync; tests make it fail
-	writer   sync.Mutex              // held by the Update transaction
-	hot      *hotRows
-	gaps     gaps
-	slowSeek time.Duration                                                  // tests change it
-	store    func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
+	dir     string
+	options badger.Options
+	b       *badger.DB // changes only while there is no transaction and no Barrier, and so does unverified
+	ro      bool
+	sync    func(path string) error // atomicfile.Sync; tests make it fail
+	writer  sync.Mutex              // held by the Update transaction
+	hot     *hotRows
+	gaps    gaps
+	walk    walkLimits                                                     // tests change it
+	store   func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
 
 	unverified *unverified // nil if all tables were verified
 	corrupt    atomic.Pointer[error]
@@ -84,17 +83,17 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, errors.Join(openError(dir, err), later.close())
 	}
 	db := &DB{
-		dir:      dir,
-		b:        b,
-		ro:       o.ReadOnly,
-		sync:     atomicfile.Sync,
-		applied:  checkpoint,
-		durable:  checkpoint,
-		views:    make(map[uint64]int),
-		hot:      newHotRows(checkpoint.index),
-		gaps:     gaps{index: checkpoint.index},
-		slowSeek: slowSeek,
-		store:    storeRows,
+		dir:     dir,
+		b:       b,
+		ro:      o.ReadOnly,
+		sync:    atomicfile.Sync,
+		applied: checkpoint,
+		durable: checkpoint,
+		views:   make(map[uint64]int),
+		hot:     newHotRows(checkpoint.index),
+		gaps:    gaps{index: checkpoint.index},
+		walk:    walkLimits{seek: 32, record: 2000},
+		store:   storeRows,
 
 		options:    badgerOptions(dir, o),
 		unverified: later,

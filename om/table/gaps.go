@@ -1,13 +1,16 @@
 package table
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"time"
 )
 
-// badger keeps the tombstone of a deleted row until a compaction happens to reach it, and each Seek walks over all of
+// badger keeps the tombstone of a deleted row until a compaction happens to reach it, and each scan walks over all of
 // them: 20 ms for 100,000. It cannot be asked to compact a range. So views remember where such a walk has ended.
+// They ask badger for all versions and pass the dead ones themselves, because its iterator reads one row ahead, and
+// would walk over the tombstones behind a row before it returns that row.
 //
 // Invariant: a gap with emptyAt = i has no row in any state from index i on. The view at i has found none, and each
 // later commit has shortened the gap to end at the first row that it wrote there, before that state could be read.
@@ -16,10 +19,15 @@ import (
 // Transactions that write never use gaps, so the state machine does not depend on them.
 
 const (
-	slowSeek = time.Millisecond
-	maxGaps  = 16
-	gapKept  = time.Hour // each commit compares its rows with the gaps
+	maxGaps = 16
+	gapKept = time.Hour // each commit compares its rows with the gaps
 )
+
+// walkLimits say how many dead entries a view passes one by one.
+type walkLimits struct {
+	seek   int // after so many versions of a row it seeks, and after so many tombstones it looks for a gap
+	record int // so many tombstones make a gap
+}
 
 // gap is a range of row keys, without its end.
 type gap struct {
@@ -29,7 +37,7 @@ type gap struct {
 	recorded time.Time
 }
 
-// gaps are the latest ranges in which a Seek was slow and found no row.
+// gaps are the latest ranges in which a view has passed many tombstones and found no row.
 type gaps struct {
 	mu    sync.RWMutex
 	index uint64 // of the last commit
@@ -85,17 +93,54 @@ func (g *gaps) commit(writes map[string][]byte, index uint64) {
 
 // seekInView moves badger's iterator of a view to the first row at or after key.
 func (i *Iter) seekInView(key []byte) {
-	gaps := &i.t.db.gaps
-	from, to := gaps.skip(key, i.t.index)
-	began := time.Now()
-	if i.it.Seek(to); time.Since(began) < i.t.db.slowSeek {
+	from, to := i.t.db.gaps.skip(key, i.t.index)
+	i.it.Seek(to)
+	i.passTombstones(from)
+}
+
+// passVersions moves badger's iterator to the newest version of the next key, and sets i.passed.
+func (i *Iter) passVersions() {
+	i.passed = append(append(i.passed[:0], i.it.Item().Key()...), 0)
+	key := i.passed[:len(i.passed)-1]
+	for range i.t.db.walk.seek {
+		if i.it.Next(); !i.it.Valid() || !bytes.Equal(i.it.Item().Key(), key) {
+			return
+		}
+	}
+	i.jump(i.passed)
+}
+
+// passTombstones moves badger's iterator on to a row, unless it is at one. It must be at the newest version of a key,
+// and the view must have no row between start and that key.
+func (i *Iter) passTombstones(start []byte) {
+	if !i.atTombstone() {
+		return
+	}
+	db, from, count := i.t.db, string(start), 0
+	for i.t.err == nil && i.atTombstone() {
+		i.passVersions()
+		if count++; count%db.walk.seek == 0 && i.atTombstone() {
+			key := i.it.Item().Key()
+			if _, to := db.gaps.skip(key, i.t.index); !bytes.Equal(to, key) {
+				i.jump(to)
+			}
+		}
+	}
+	if count < db.walk.record || i.t.err != nil || !i.intact() {
 		return
 	}
 	end := After(i.prefix)
-	if i.it.ValidForPrefix(i.prefix) {
+	if i.it.Valid() {
 		end = i.it.Item().Key()
 	}
-	if string(to) < string(end) {
-		gaps.record(string(from), string(end), i.t.index)
+	db.gaps.record(from, string(end), i.t.index)
+}
+
+func (i *Iter) atTombstone() bool { return i.it.Valid() && i.it.Item().IsDeletedOrExpired() }
+
+// jump seeks forward. Like Seek, it first checks the unverified tables at that key.
+func (i *Iter) jump(key []byte) {
+	if i.t.intact(key, key) {
+		i.it.Seek(key)
 	}
 }

@@ -22,28 +22,36 @@ func openForGaps(t testing.TB) *DB {
 	return db
 }
 
-// Every Seek counts as slow here. Views of all ages must still find the rows of their own state.
+// A few tombstones make a gap here. Views of all ages must still find the rows and values of their own state.
 func TestGapsHideNoRow(t *testing.T) {
+	for _, walk := range []walkLimits{{seek: 1, record: 1}, {seek: 2, record: 3}, {seek: 32, record: 1}} {
+		t.Run(fmt.Sprint(walk), func(t *testing.T) { gapsHideNoRow(t, walk) })
+	}
+}
+
+func gapsHideNoRow(t *testing.T, walk walkLimits) {
 	db, random := openForGaps(t), rand.New(rand.NewPCG(1, 2))
-	db.slowSeek = 0
+	db.walk = walk
 	type view struct {
 		tx   *Txn
-		rows []string
+		rows map[string]string
 	}
-	rows, views, skipped := map[string]bool{}, []view{{tx: db.View()}}, 0
-	name := func() string { return fmt.Sprintf("%c%c", 'a'+random.IntN(3), 'a'+random.IntN(10)) }
+	rows, views, skipped := map[string]string{}, []view{{tx: db.View()}}, 0
+	name := func() string { // some names directly follow another
+		return fmt.Sprintf("%c%c\x00", 'a'+random.IntN(3), 'a'+random.IntN(6))[:2+random.IntN(2)]
+	}
 	for index := uint64(1); index <= 3000; index++ {
 		tx, key := db.Update(), name()
 		if delete(rows, key); random.IntN(5) == 0 {
-			rows[key] = true
-			Inherited.Put(tx, []byte(key), nil)
+			rows[key] = fmt.Sprint(index)
+			Inherited.Put(tx, []byte(key), []byte(rows[key]))
 		} else {
 			Inherited.Delete(tx, []byte(key))
 		}
 		if err := tx.Commit(index, 1); err != nil {
 			t.Fatal(err)
 		}
-		if views = append(views, view{db.View(), slices.Sorted(maps.Keys(rows))}); len(views) > 4 {
+		if views = append(views, view{db.View(), maps.Clone(rows)}); len(views) > 4 {
 			views[0].tx.Discard()
 			views = views[1:]
 		}
@@ -52,11 +60,15 @@ func TestGapsHideNoRow(t *testing.T) {
 			if start, end := db.gaps.skip(Inherited.key([]byte(from)), v.tx.index); string(start) != string(end) {
 				skipped++
 			}
-			var got []string
-			for key := range Inherited.Scan(v.tx, []byte(prefix), []byte(from)) {
-				got = append(got, string(key))
+			var got, want []string
+			for key, value := range Inherited.Scan(v.tx, []byte(prefix), []byte(from)) {
+				got = append(got, string(key), string(value))
 			}
-			want := slices.DeleteFunc(slices.Clone(v.rows), func(k string) bool { return k < from || !strings.HasPrefix(k, prefix) })
+			for _, key := range slices.Sorted(maps.Keys(v.rows)) {
+				if key >= from && strings.HasPrefix(key, prefix) {
+					want = append(want, key, v.rows[key])
+				}
+			}
 			if !slices.Equal(got, want) {
 				t.Fatalf("index %d: from %q with prefix %q at %d: %q, want %q", index, from, prefix, v.tx.index, got, want)
 			}
@@ -70,23 +82,60 @@ func TestGapsHideNoRow(t *testing.T) {
 	}
 }
 
-// BenchmarkSeekAfterDeletions finds the first row behind 100,000 deleted ones.
-func BenchmarkSeekAfterDeletions(b *testing.B) {
-	db := openForGaps(b)
-	for index, change := range []func(*Txn, []byte){func(tx *Txn, k []byte) { Inherited.Put(tx, k, nil) }, Inherited.Delete} {
-		tx := db.Update()
-		for n := range uint64(100_001 - index) {
-			change(tx, U64(n))
-		}
-		if err := tx.Commit(uint64(index+1), 1); err != nil {
-			b.Fatal(err)
-		}
+// openWithDeletions writes the rows 0 to last, and deletes those from first to last - 1.
+func openWithDeletions(t testing.TB, first, last uint64) *DB {
+	db := openForGaps(t)
+	tx := db.Update()
+	for n := range last + 1 {
+		Inherited.Put(tx, U64(n), make([]byte, 200))
 	}
+	if err := tx.Commit(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	tx = db.Update()
+	for n := first; n < last; n++ {
+		Inherited.Delete(tx, U64(n))
+	}
+	if err := tx.Commit(2, 1); err != nil {
+		t.Fatal(err)
+	}
+	return db
+}
+
+func countRows(tx *Txn) (n int) {
+	for range Inherited.Scan(tx, nil, nil) {
+		n++
+	}
+	return n
+}
+
+// A second walk over the tombstones would record a second gap.
+func TestGapBehindARow(t *testing.T) {
+	db := openWithDeletions(t, 1, 5000)
 	tx := db.View()
 	defer tx.Discard()
-	for b.Loop() {
-		for range Inherited.Scan(tx, nil, nil) {
-			break
+	for range Inherited.WrittenSince(tx, 0) {
+	}
+	if countRows(tx.Scratch()); len(db.gaps.list) != 0 {
+		t.Fatal("WrittenSince or a transaction that writes has recorded a gap")
+	}
+	for range 3 {
+		if rows := countRows(tx); rows != 2 || len(db.gaps.list) != 1 {
+			t.Fatalf("%d rows and %d gaps, want 2 and 1", rows, len(db.gaps.list))
 		}
+	}
+}
+
+// BenchmarkSeekAfterDeletions scans a table that had 100,001 rows. The last one is always left.
+func BenchmarkSeekAfterDeletions(b *testing.B) {
+	for _, live := range []uint64{0, 1, 100_000} {
+		b.Run(fmt.Sprint("rows before the deleted ones=", live), func(b *testing.B) {
+			tx := openWithDeletions(b, live, 100_000).View()
+			defer tx.Discard()
+			countRows(tx)
+			for b.Loop() {
+				countRows(tx)
+			}
+		})
 	}
 }

@@ -22,12 +22,16 @@ type Iter struct {
 	value   []byte // of a buffered row; nil: the current row is badger's
 	ok      bool
 	checked []byte // of unverified tables: the key up to which badger's rows are known to be complete
+
+	allVersions bool   // it also returns old versions and tombstones, and gaps are used; own is empty
+	passed      []byte // with allVersions: the smallest key after the one that it has last left
 }
 
-func (t *Txn) iter(table byte, prefix []byte) *Iter { return t.iterSince(table, prefix, 0) }
+func (t *Txn) iter(table byte, prefix []byte) *Iter {
+	return t.iterWith(table, prefix, badger.IteratorOptions{AllVersions: t.writes == nil})
+}
 
-// iterSince leaves out the rows that have not been written since an index.
-func (t *Txn) iterSince(table byte, prefix []byte, index uint64) *Iter {
+func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *Iter {
 	full := append([]byte{table}, prefix...)
 	own := t.names(string(full))
 	if t.writes == nil {
@@ -36,18 +40,22 @@ func (t *Txn) iterSince(table byte, prefix []byte, index uint64) *Iter {
 		own = append(own, t.behind.names(string(full))...)
 	}
 	slices.Sort(own)
-	opts := badger.IteratorOptions{Prefix: full, SinceTs: index}
-	return &Iter{t: t, table: table, prefix: full, it: t.b.NewIterator(opts), own: slices.Compact(own)}
+	opts.Prefix = full
+	return &Iter{
+		t: t, table: table, prefix: full, it: t.b.NewIterator(opts), own: slices.Compact(own),
+		allVersions: opts.AllVersions,
+	}
 }
 
 // WrittenSince returns the rows of a view that were written after an index, and perhaps older ones. It reads only the
 // files that have such rows. Each key and value is valid until the next one.
 func (r Raw) WrittenSince(t *Txn, index uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		i := t.iterSince(r.prefix, nil, index)
+		// Without AllVersions, the rows that are left out are not taken for a gap in the table.
+		i := t.iterWith(r.prefix, nil, badger.IteratorOptions{SinceTs: index})
 		defer i.Close()
 		i.checked = i.prefix
-		i.it.Seek(i.prefix) // Iter.Seek would take the rows that are left out for a gap in the table
+		i.it.Seek(i.prefix)
 		for more := i.settle(); more; more = more && i.Next() {
 			i.Value(func(v []byte) error { more = yield(i.Key(), v); return nil })
 		}
@@ -66,7 +74,7 @@ func (i *Iter) Seek(key []byte) bool {
 	if i.checked = full; !i.t.intact(full, full) {
 		return i.settle()
 	}
-	if i.t.writes == nil {
+	if i.allVersions {
 		i.seekInView(full)
 	} else {
 		i.it.Seek(full)
@@ -80,9 +88,13 @@ func (i *Iter) Next() bool {
 	if !i.ok {
 		return false
 	}
-	if i.value != nil {
+	switch {
+	case i.value != nil:
 		i.next++
-	} else {
+	case i.allVersions:
+		i.passVersions()
+		i.passTombstones(i.passed)
+	default:
 		i.it.Next()
 	}
 	return i.settle()

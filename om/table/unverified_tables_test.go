@@ -118,6 +118,9 @@ func TestUnverifiedDamageIsNeverRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			if db, err = Open(dir, verifyingLater()); err == nil {
+				if at%4 == 0 {
+					db.walk = walkLimits{seek: 1, record: 1} // the scan seeks and records gaps
+				}
 				if rightOrFails(t, db, rows, at%2 == 0) {
 					byReads++
 				}
