@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/client"
 	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -112,6 +113,11 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	if newest != nil {
 		w.continueFrom(newest, cfg)
 	}
+	if state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{}); err != nil {
+		return nil, err
+	} else if state.Checking || state.Lacking {
+		w.complete = time.Time{} // the restore may have found damage in that point
+	}
 	if err := w.loadProgress(ctx); err != nil {
 		return nil, err
 	}
@@ -188,7 +194,7 @@ func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.need
 // lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
 func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 	defer func() { w.failed = err != nil }()
-	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
+	state, err := w.awaitState(ctx)
 	if err != nil {
 		return err
 	}
@@ -216,6 +222,20 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 		return w.addPoint(ctx, r, h, blocks, metadata)
 	})
 	return cmp.Or(err, w.incomplete())
+}
+
+// awaitState returns om's state. The first point of a restored store builds on packs in which the restore may have
+// found damage. So it waits while om, after a start or an election, does not know yet which blocks are missing.
+func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
+	for {
+		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
+		if err != nil || !state.Checking || w.last.chain.recovery == state.Recovery {
+			return state, err
+		}
+		if !ticks.Sleep(ctx, time.Second) {
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // round has what the steps of a round share.

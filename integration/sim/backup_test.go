@@ -652,8 +652,13 @@ func TestResumeWithADamagedPack(t *testing.T) {
 		c.awaitProblem(2*time.Minute, "put good copies")
 		c.stop("s3g1")
 		c.backup.PackSize = 1 << 10 // otherwise all packs are tiny, and are sent again
-		c.start("s3g1")
 		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.stop("dn1")
+		c.stop("om1") // it forgets what is missing, until the datanode has told it again
+		c.start("om1")
+		c.start("s3g1")
+		time.Sleep(70 * time.Second) // a round is due
+		c.start("dn1")
 		c.awaitProblem(3*time.Minute, "could not be read")
 		status, err := c.admin.Status(c.ctx())
 		if _, now := v.points(); err != nil || !status.Jobs[0].Complete.IsZero() || len(now) != len(points) {
