@@ -224,18 +224,21 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 	return cmp.Or(err, w.incomplete())
 }
 
-// awaitState returns om's state. The first point of a restored store builds on packs in which the restore may have
-// found damage. So it waits while om, after a start or an election, does not know yet which blocks are missing.
+// awaitState returns om's state. The points of a restored store build on packs in which the restore may have found
+// damage. So while that point is kept, none is made as long as om, after a start or an election, does not know yet
+// which blocks are missing.
 func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
-	for {
+	for range 30 {
 		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
-		if err != nil || !state.Checking || w.last.chain.recovery == state.Recovery {
+		if err != nil || !state.Checking || time.Since(time.UnixMicro(int64(state.Recovery))) > w.keep {
 			return state, err
 		}
 		if !ticks.Sleep(ctx, time.Second) {
 			return nil, ctx.Err()
 		}
 	}
+	return nil, errors.New("no point was made, because this store was restored, and not all of its disks and " +
+		"datanodes have said yet which blocks they have: start those that are down, or try again in a few minutes")
 }
 
 // round has what the steps of a round share.

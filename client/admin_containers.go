@@ -76,7 +76,8 @@ func (c *Client) MissingObjects(ctx context.Context, f func(MissingObject) error
 	return c.listMissing(ctx, false, f)
 }
 
-// MissingPastVersions is MissingObjects for the versions in the histories and snapshots of buckets.
+// MissingPastVersions is MissingObjects for the versions in the histories and snapshots of buckets, and for the
+// parts of unfinished uploads, whose Key ends with a remark in parentheses.
 func (c *Client) MissingPastVersions(ctx context.Context, f func(MissingObject) error) error {
 	return c.listMissing(ctx, true, f)
 }

@@ -728,6 +728,41 @@ func TestLossIsKnownAfterARestart(t *testing.T) {
 	})
 }
 
+// TestRestoreWithADamagedPart checks that a loss is known even if it concerns no finished object.
+func TestRestoreWithADamagedPart(t *testing.T) {
+	testenv.WithoutRace(t)
+	withBackup(t, false, func(*backup.Config) {}, func(c *cluster, v *vault) {
+		ref := client.KeyRef{BucketRef: bucket, Key: "large"}
+		c.insist(func(ctx context.Context) error {
+			upload, err := c.admin.CreateUpload(ctx, ref, client.UploadOptions{})
+			if err == nil {
+				_, err = c.admin.PutPart(ctx, client.UploadRef{KeyRef: ref, ID: upload.ID}, 7,
+					strings.NewReader("a part"), client.PutOptions{})
+			}
+			return err
+		})
+		c.awaitBackup(2 * time.Minute)
+		c.close()
+		at, points := v.points()
+		newest, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		pack := "store/" + newest.Packs()[0].Name
+		v.overwrite(pack, v.files("packs/")[pack])
+		c = v.restoreTo(newSite(v.t, 1, 1<<30), at, points, false)
+		time.Sleep(2 * time.Minute)
+		var lost []string
+		c.must(c.admin.MissingPastVersions(c.ctx(), func(o client.MissingObject) error {
+			lost = append(lost, o.Key)
+			return nil
+		}))
+		if !slices.Equal(lost, []string{"large (part 7 of an unfinished upload)"}) {
+			t.Errorf("lost: %q", lost)
+		}
+		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.awaitProblem(3*time.Minute, "could not be read")
+	})
+}
+
 // TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
 func TestFullPlaceIsPruned(t *testing.T) {
 	testenv.Slow(t)

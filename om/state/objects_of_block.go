@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -14,6 +15,7 @@ import (
 type References struct {
 	c       *call
 	buckets map[uint64]*ompb.BucketInfo
+	uploads map[string][]byte // the row keys of open uploads by id; nil until a part is met
 }
 
 // Reference is a block and a version of an object that refers to it.
@@ -22,11 +24,13 @@ type Reference struct {
 	Bucket *ompb.BucketInfo
 	Key    *ompb.KeyInfo // with all its blocks
 	Row    []byte        // identifies the pair, see Of
-	Past   bool          // Key is a past version, and Bucket may be a deleted one
+	Past   bool          // Key is a past version or a part of an upload, and Bucket may be a deleted one
 }
 
 // NewReferences returns the References of a transaction, which must not end before its last use.
-func NewReferences(tx *table.Txn) *References { return &References{&call{tx: tx}, AllBuckets(tx)} }
+func NewReferences(tx *table.Txn) *References {
+	return &References{c: &call{tx: tx}, buckets: AllBuckets(tx)}
+}
 
 // AllBuckets returns the buckets by id, including deleted ones whose past versions still refer to blocks.
 func AllBuckets(tx *table.Txn) map[uint64]*ompb.BucketInfo {
@@ -43,8 +47,7 @@ func AllBuckets(tx *table.Txn) map[uint64]*ompb.BucketInfo {
 }
 
 // Of calls f for each version of an object that refers to the block, in order of Row, until f returns
-// false. Local 0 stands for all blocks of the container. Of starts after the row after, and
-// skips parts of uploads.
+// false. Local 0 stands for all blocks of the container. Of starts after the row after.
 func (r *References) Of(container, local uint64, after []byte, f func(Reference) bool) {
 	prefix := table.U64(container)
 	if local != 0 {
@@ -54,7 +57,8 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 		if bytes.Equal(row, after) {
 			continue
 		}
-		found := Reference{Row: bytes.Clone(row), Past: row[16] == pastReferenceKind, Block: &commonpb.BlockID{
+		past := row[16] == pastReferenceKind || row[16] == partReferenceKind
+		found := Reference{Row: bytes.Clone(row), Past: past, Block: &commonpb.BlockID{
 			Container: binary.BigEndian.Uint64(row), Local: binary.BigEndian.Uint64(row[8:])}}
 		if found.Bucket, found.Key = r.version(found.Row[16:]); found.Key != nil && !f(found) {
 			return
@@ -62,10 +66,10 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 	}
 }
 
-// version returns the version that a reference names, see referenceOf; nil for a part of an upload.
+// version returns the version that a reference names, see referenceOf.
 func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 	if name[0] == partReferenceKind {
-		return nil, nil
+		return r.part(name[1:])
 	}
 	b := r.buckets[binary.BigEndian.Uint64(name[1:])]
 	if b == nil {
@@ -84,6 +88,23 @@ func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 		return b, v
 	}
 	return b, table.Versions.Get(r.c.tx, table.VersionKey(b.Id, key, p.generation, p.ordinal))
+}
+
+// part describes a part of an upload like a version. Its name says so, because an intact object may have the same key.
+func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo) {
+	if r.uploads == nil {
+		r.uploads = map[string][]byte{}
+		for key := range table.Uploads.Scan(r.c.tx, nil, nil) {
+			r.uploads[string(key[len(key)-table.UploadIDSize:])] = bytes.Clone(key)
+		}
+	}
+	key, part := r.uploads[string(row[:table.UploadIDSize])], table.Parts.Get(r.c.tx, row)
+	if key == nil || part == nil || r.buckets[binary.BigEndian.Uint64(key)] == nil {
+		return nil, nil
+	}
+	object := table.Unescape(key[8 : len(key)-table.UploadIDSize])
+	name := fmt.Sprintf("%s (part %d of an unfinished upload)", object, part.Number)
+	return r.buckets[binary.BigEndian.Uint64(key)], &ompb.KeyInfo{Key: name, Size: part.Size, Blocks: part.Blocks}
 }
 
 // BucketsOf returns the sorted ids of the buckets whose versions, also past ones, refer to blocks of a container,
