@@ -178,7 +178,7 @@ bench: build ## every benchmark, briefly; then the comparison with the minimal s
 	go build -o bin/least ./integration/bench/least
 	go run ./integration/bench/floors -ozone bin/ozone -least bin/least
 
-growth: build ## speed from ten thousand to a hundred million keys (hours, 20 GB): table, and docs/growth.svg
+growth: build ## speed from ten thousand to a hundred million keys (hours, 60 GB): tables, and docs/growth.svg
 	go run ./integration/bench/growth -ozone bin/ozone -plot docs/growth.svg
 
 ageing: build ## an hour of churn, in which nothing may grow without a limit: table, and docs/ageing.svg
