@@ -339,9 +339,10 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	if got := admin.run("backup list --all " + place); got != points {
 		t.Errorf("with junk, the points are\n%s\nand not\n%s", got, points)
 	}
-	admin.run("backup verify "+place, "2 points can be restored")
+	// Only the first has the number of a true point. The others could be damaged ones.
+	admin.refuses("backup verify "+place, "2 of 4 points are damaged")
 	put(strings.Replace(point, "/000000-", "/000001-", 1)) // as if the newest point were damaged
-	admin.refuses("backup verify "+place, "1 of 3 points are damaged")
+	admin.refuses("backup verify "+place, "3 of 5 points are damaged")
 
 	put(path.Dir(point)) // The backup goes on, and says what is wrong.
 	admin.refuses("backup run --without-keys "+place, "has the name of a folder")
