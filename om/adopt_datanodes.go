@@ -20,6 +20,7 @@ import (
 // Invariant: a datanode obeys the oms of one raftnode.Identity. It changes to another one only when an operator asks
 // that om to adopt it, and only to a later recovery of the same cluster. An om serves clients only while the datanodes
 // follow it (see checkFollowed). So metadata that was merely started can neither delete data nor answer requests.
+// A restore of the whole store has no datanodes yet, and serves without any until one of its original reports.
 //
 // The request is deliberately not stored. Otherwise a copy that has adopted datanodes in a drill would adopt the real
 // ones too. The rejected alternative is that the latest recovery wins by itself unless timeouts suggest a mistake.
@@ -104,8 +105,8 @@ func (s *Server) checkFollowed() error {
 		return nil
 	}
 	own := s.node.Identity()
-	if own.Recovery != 0 && s.justRestored() {
-		s.released.Store(true)
+	others := s.foreign.ofCluster(own.Cluster)
+	if own.Recovery != 0 && len(others) == 0 && s.justRestored() {
 		return nil
 	}
 	if own.Recovery != 0 && !s.cfg.AdoptAutomatically {
@@ -113,7 +114,7 @@ func (s *Server) checkFollowed() error {
 			"start the datanodes; if they are running, and this metadata is to replace any other, run: %s",
 			s.cfg.ID, ompb.AdoptCommand)
 	}
-	if others := s.foreign.ofCluster(own.Cluster); len(others) > 0 {
+	if len(others) > 0 {
 		return ozerr.New(ozerr.NotLeader, "datanode %s follows other metadata than that of %s, and no datanode "+
 			"follows this: see docs/backup.md", describeNode(others[0].Node), s.cfg.ID)
 	}

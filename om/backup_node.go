@@ -155,7 +155,7 @@ func (s *Server) endRestore(ctx context.Context, t *leaderState) error {
 	return nil
 }
 
-// justRestored reports whether the backup is the only datanode. Then there is none to adopt.
+// justRestored reports whether the backup is the only registered datanode.
 func (s *Server) justRestored() bool {
 	only, _ := raftnode.Read(s.node, func(tx *table.Txn) (only bool) { // false after an error
 		for id := range table.Nodes.Scan(tx, nil, nil) {

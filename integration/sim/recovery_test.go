@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	wholestore "github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/backup"
@@ -237,6 +239,38 @@ func TestCopyFromADrillNeverWins(t *testing.T) {
 		c.dirs["om1"] = real
 		c.start("om1")
 		c.await("the cluster works", time.Minute, c.healthy)
+	})
+}
+
+// An om is started by mistake with the directory from a drill in which the whole store was restored. Such metadata has
+// no datanodes of its own, so it serves with the backup alone until it hears from those of the original.
+func TestRestoredStoreBesideItsOriginal(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		v := newVault(c.t, false)
+		c.stop(gateways...)
+		c.backup = v.config()
+		c.start(gateways...)
+		c.awaitBackup(3 * time.Minute)
+		at, points := v.points()
+		c.put("after the backup")
+		point, _, err := wholestore.Newest(c.ctx(), at, points)
+		c.must(err)
+		c.stop("om1")
+		c.dirs["om1"] = c.newDir()
+		_, err = restore.Restore(c.ctx(), at, point, restore.Options{Dir: c.dirs["om1"], ID: "om1", Progress: func(int) {}})
+		c.must(err)
+
+		c.net.Partition([]string{"om1"}, datanodes)
+		c.start("om1")
+		time.Sleep(10 * time.Second)
+		user := c.newClient("user", "om1")
+		_, err = user.BackupState(c.ctx(), &ompb.GetBackupState{Address: "s3g1:9860"}) // as a gateway does
+		c.must(err)
+
+		c.heal()
+		time.Sleep(30 * time.Second)
+		c.refused(c.get(user, "after the backup"), ompb.AdoptCommand)
+		c.want("early", "after the backup")
 	})
 }
 
