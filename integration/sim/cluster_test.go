@@ -32,6 +32,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -45,8 +46,12 @@ var (
 	servers   = slices.Concat(oms, datanodes, gateways)
 )
 
-// retention replaces the day and the week for which the remains of interrupted writes are kept.
+// retention replaces the day of lifecycle rules, and the day and the week for which the remains of interrupted writes
+// are kept.
 const retention = time.Minute
+
+// clusterKey is the content of the gateways' file sse.key.
+const clusterKey = "key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 
 // cluster has the machines and their servers. Only the goroutine of the test may call its methods.
 type cluster struct {
@@ -161,7 +166,7 @@ func (c *cluster) startOM(name string, p *process) {
 	}
 	cfg.Raft.SegmentBytes, cfg.Raft.MemTableSize, cfg.Raft.TrailingLogs = 256<<10, 2<<20, 100
 	cfg.Blocks.BlockSize, cfg.Blocks.ContainerSize, cfg.Repair.EncodeMinSize = 3<<20, 8<<20, 0
-	cfg.Repair.FenceAfter = retention
+	cfg.Repair.FenceAfter, cfg.Lifecycle.Day = retention, retention
 	cfg.DiskSpace = func() (uint64, uint64, error) { return 1 << 40, 1 << 39, nil }
 	cfg.Fatal = func(err error) { c.t.Errorf("%s: %v", name, err) }
 	if c.changeOM != nil {
@@ -211,7 +216,10 @@ func (c *cluster) startDatanode(name string, p *process) {
 func (c *cluster) startGateway(name string, p *process) {
 	leader, nodes := c.connect(p, name, c.oms, true)
 	store := client.New(leader, nodes, client.DefaultConfig())
+	keys, err := sse.ParseKeyring([]byte(clusterKey))
+	c.must(err)
 	cfg := s3g.DefaultConfig()
+	cfg.ClusterKeys = keys
 	if c.changeGateway != nil {
 		c.changeGateway(&cfg)
 	}

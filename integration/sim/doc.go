@@ -14,6 +14,7 @@
 //   - A paused server neither sends, receives nor uses its disk, but its timers go on. The tests of lin and chaos
 //     stop real processes.
 //   - All servers have the same clock.
+//   - TestFaults uses neither secure mode nor object lock. TestStolenKey and chaos.TestSecureChaos use the first.
 //
 // # Repeating a failure
 //

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+	"github.com/minio/minio-go/v7/pkg/sse"
+
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration/chaos"
 	"github.com/mini-ozone/mini-ozone/integration/lin"
@@ -92,7 +95,7 @@ func runEpisode(t *testing.T, seed uint64) *lin.History {
 
 func newEpisode(t *testing.T, seed uint64) *episode {
 	e := &episode{cluster: newCluster(t, seed), pace: pace{hurry: make(chan struct{})}}
-	e.createBucket("shared", "", 0)
+	e.createSharedBucket(seed)
 	e.createBucket(chaos.Bucket, "rs-2-2-1024k", 0)
 	e.createBucket(undoBucket, "", 24*time.Hour)
 	network, urls, endpoints := e.net.Process("users"), map[string]string{}, []string{}
@@ -109,6 +112,23 @@ func newEpisode(t *testing.T, seed uint64) *episode {
 	e.must(err)
 	t.Cleanup(func() { e.must(e.own.Close()) })
 	return e
+}
+
+// createSharedBucket creates the bucket of the shared keys. Depending on the seed it is plain, encrypts by default, or
+// has versions that a lifecycle rule deletes. None of this may change what clients see of the current versions, so one
+// model judges all three.
+func (e *episode) createSharedBucket(seed uint64) {
+	e.createBucket("shared", "", 0)
+	switch seed % 3 {
+	case 1:
+		e.must(e.s3().SetBucketEncryption(e.ctx(), "shared", sse.NewConfigurationSSES3()))
+	case 2:
+		e.must(e.s3().EnableVersioning(e.ctx(), "shared"))
+		e.must(e.s3().SetBucketLifecycle(e.ctx(), "shared", &lifecycle.Configuration{Rules: []lifecycle.Rule{{
+			ID: "old versions", Status: "Enabled", Expiration: lifecycle.Expiration{DeleteMarker: true},
+			NoncurrentVersionExpiration: lifecycle.NoncurrentVersionExpiration{NoncurrentDays: 1},
+		}}}))
+	}
 }
 
 // createBucket creates a bucket. Without an undo window, its deletions free blocks during the episode.
