@@ -174,7 +174,7 @@ func (s *Service) copyVersion(r *request.Request, src client.KeyRef, from *clien
 		return client.Object{}, err
 	}
 	// Shared blocks stay as they are stored, which must suit the class of the copy.
-	if !sharable(from, spec) || s.Classes.config(from.Meta.StorageClass) != s.Classes.config(o.Meta.StorageClass) {
+	if !sharable(from, spec) || !s.Classes.suits(from.Meta.StorageClass, o.Meta.StorageClass) {
 		return s.copyBytes(r, from, customer, spec, o)
 	}
 	o.SourceCondition.IfGeneration = from.Generation

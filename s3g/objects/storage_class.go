@@ -29,10 +29,13 @@ func ParseClasses(entries []string) (Classes, error) {
 	return classes, nil
 }
 
-// config returns how objects of a class are stored. REDUCED_REDUNDANCY without a scheme is one replica, as in Ozone.
+// config returns how objects of a class are stored.
 func (c Classes) config(class string) client.ReplicationConfig {
-	if class == "REDUCED_REDUNDANCY" && c[class] == "" {
-		return client.ReplicationConfig{Replication: client.One, Scheme: client.SchemeNone}
-	}
 	return client.ReplicationConfig{Scheme: c[class]}
+}
+
+// suits reports whether the blocks of an object of the class from are stored as the class to requires. Those of
+// REDUCED_REDUNDANCY suit no other class, because earlier builds gave them a single replica.
+func (c Classes) suits(from, to string) bool {
+	return from == to || (c[from] == c[to] && from != "REDUCED_REDUNDANCY")
 }

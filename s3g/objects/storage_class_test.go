@@ -13,10 +13,18 @@ func TestClasses(t *testing.T) {
 	}
 	for class, want := range map[string]client.ReplicationConfig{
 		"": {}, "STANDARD": {}, "ONEZONE_IA": {}, "STANDARD_IA": {Scheme: "rs-4-2-1024k"}, "GLACIER_IR": {Scheme: "auto"},
-		"REDUCED_REDUNDANCY": {Replication: client.One, Scheme: "none"},
+		"REDUCED_REDUNDANCY": {},
 	} {
 		if got := classes.config(class); got != want {
 			t.Errorf("%s: %+v", class, got)
+		}
+	}
+	for pair, want := range map[[2]string]bool{
+		{"", "ONEZONE_IA"}: true, {"", "STANDARD_IA"}: false, {"", "REDUCED_REDUNDANCY"}: true,
+		{"REDUCED_REDUNDANCY", ""}: false, {"REDUCED_REDUNDANCY", "REDUCED_REDUNDANCY"}: true,
+	} {
+		if classes.suits(pair[0], pair[1]) != want {
+			t.Errorf("a copy from %q to %q shares blocks: %v", pair[0], pair[1], !want)
 		}
 	}
 	for _, entry := range []string{"STANDARD=auto", "GOLD=auto", "STANDARD_IA", "STANDARD_IA=rs-1-1"} {
