@@ -204,10 +204,17 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 		t.done, t.lacks = true, true
 	default:
 		r.giveUp(p, t, r.now())
-		if k := t.check; k != nil && k.urgent && !lost && !r.missing.has(p.container) &&
-			r.failures[p].count < hopelessAfter { // it is still unknown whether blocks are missing
-			r.damage.begin([]uint64{p.container}, true, k.backup)
+		if !lost {
+			r.checkAgain(p, t)
 		}
+	}
+}
+
+// checkAgain repeats the urgent check of a task that was given up, because it is still unknown whether blocks are
+// missing. The caller holds mu.
+func (r *running) checkAgain(p replicaKey, t *task) {
+	if k := t.check; k != nil && k.urgent && !r.missing.has(p.container) && r.failures[p].count < hopelessAfter {
+		r.damage.begin([]uint64{p.container}, true, k.backup)
 	}
 }
 
@@ -246,6 +253,7 @@ func (r *running) expire(now time.Time) {
 		r.log.Warn().Uint64("container", p.container).Str("node", t.Node).Stringer("what", t.Kind).
 			Bool("died", died).Msg("gave up an order")
 		r.giveUp(p, t, now)
+		r.checkAgain(p, t)
 		defer r.ended() // another node can take the order
 	}
 	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })

@@ -42,3 +42,16 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 		t.Error("a copy without progress is still waited for")
 	}
 }
+
+// "ozone backup wait" succeeds when no check is left. One without an answer has not shown that all blocks are there.
+func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
+	cfg := DefaultConfig()
+	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
+	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
+	repair := step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}, check: &check{urgent: true}}
+	m.running.tasks[replicaKey{1, "dn1"}] = &task{step: repair, withdraw: func() {}}
+	m.running.expire(time.Now())
+	if k := m.damage.check(1); k == nil || !k.urgent {
+		t.Errorf("after the order was given up, the check is %+v", k)
+	}
+}
