@@ -64,6 +64,7 @@ func (c *Client) CloseContainer(ctx context.Context, id uint64) error {
 type MissingObject struct {
 	Volume, Bucket, Key string // the volume is s3v for all buckets that S3 clients can use
 	VersionID           string // "" for the null version
+	Part                uint32 // not 0: only this part of an unfinished upload is missing
 	Size                uint64
 	Container, Local    uint64 // the id of its first block that is missing
 	// Nodes are datanodes that may hold the block, and are down or have a failed disk. The
@@ -77,7 +78,7 @@ func (c *Client) MissingObjects(ctx context.Context, f func(MissingObject) error
 }
 
 // MissingPastVersions is MissingObjects for the versions in the histories and snapshots of buckets, and for the
-// parts of unfinished uploads, whose Key ends with a remark in parentheses.
+// parts of unfinished uploads.
 func (c *Client) MissingPastVersions(ctx context.Context, f func(MissingObject) error) error {
 	return c.listMissing(ctx, true, f)
 }
@@ -96,6 +97,7 @@ func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObjec
 				Bucket:    o.GetBucket(),
 				Key:       o.GetKey(),
 				VersionID: o.GetVersionId(),
+				Part:      o.GetPart(),
 				Size:      o.GetSize(),
 				Container: o.GetBlock().GetContainer(),
 				Local:     o.GetBlock().GetLocal(),

@@ -19,6 +19,7 @@ type missingObject struct {
 	Bucket  string `json:"bucket"`
 	Key     string `json:"key"`
 	Version string `json:"versionId,omitempty"`
+	Part    uint32 `json:"partNumber,omitempty"`
 	Size    uint64 `json:"size"`
 	// See client.MissingObject.
 	Datanodes []string `json:"datanodes,omitempty"`
@@ -32,7 +33,7 @@ func missingObjects(ctx context.Context, all bool, each func(context.Context, fu
 		if !all && len(list) == maxMissing {
 			return cli.ErrEnough
 		}
-		list = append(list, missingObject{o.Volume, o.Bucket, o.Key, o.VersionID, o.Size, o.Nodes})
+		list = append(list, missingObject{o.Volume, o.Bucket, o.Key, o.VersionID, o.Part, o.Size, o.Nodes})
 		return nil
 	})
 	if errors.Is(err, cli.ErrEnough) {
@@ -52,6 +53,9 @@ func missingText(title string, list []missingObject) string {
 		name := "/" + o.Volume + "/" + o.Bucket + "/" + o.Key
 		if o.Version != "" {
 			name += " (version " + o.Version + ")"
+		}
+		if o.Part != 0 {
+			name += fmt.Sprintf(" (part %d of an unfinished upload)", o.Part)
 		}
 		state := "lost"
 		if len(o.Datanodes) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,6 +48,7 @@ type containerReport struct {
 	Missing  []missingObject     `json:"missingObjects"`
 	Encoding *encodingJSON       `json:"encoding,omitempty"`
 	Past     []missingObject     `json:"missingPastVersions,omitempty"`
+	Parts    []missingObject     `json:"missingParts,omitempty"`
 }
 
 // containerHealths are the health states in the order of the report.
@@ -69,6 +71,8 @@ func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Redundancy,
 	if err != nil {
 		return err
 	}
+	parts := slices.DeleteFunc(slices.Clone(past), func(o missingObject) bool { return o.Part == 0 })
+	past = slices.DeleteFunc(past, func(o missingObject) bool { return o.Part != 0 })
 	if asJSON {
 		return cli.PrintJSON(out, containerReport{
 			Time:     cli.Time(r.Reported),
@@ -80,9 +84,11 @@ func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Redundancy,
 			Missing:  missing,
 			Encoding: encodingJSONOf(r.Encoding),
 			Past:     past,
+			Parts:    parts,
 		})
 	}
-	text := reportText(r) + missingText("Missing Objects", missing) + missingText("Missing Past Versions", past)
+	text := reportText(r) + missingText("Missing Objects", missing) + missingText("Missing Past Versions", past) +
+		missingText("Missing Parts", parts)
 	_, err = io.WriteString(out, text)
 	return err
 }

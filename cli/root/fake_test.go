@@ -476,7 +476,10 @@ func (f *fakeCluster) VerifyReplicas(context.Context, client.Object) ([]client.R
 }
 
 func (f *fakeCluster) MissingPastVersions(_ context.Context, visit func(client.MissingObject) error) error {
-	return visit(client.MissingObject{Volume: "vol1", Bucket: "bucket1", Key: "deleted", Size: 5})
+	return errors.Join(
+		visit(client.MissingObject{Volume: "vol1", Bucket: "bucket1", Key: "deleted", Size: 5}),
+		visit(client.MissingObject{Volume: "vol1", Bucket: "bucket1", Key: "large", Part: 7, Size: 9}),
+	)
 }
 
 func (f *fakeCluster) MissingObjects(_ context.Context, visit func(client.MissingObject) error) error {

@@ -752,10 +752,10 @@ func TestRestoreWithADamagedPart(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		var lost []string
 		c.must(c.admin.MissingPastVersions(c.ctx(), func(o client.MissingObject) error {
-			lost = append(lost, o.Key)
+			lost = append(lost, fmt.Sprint(o.Key, ", part ", o.Part))
 			return nil
 		}))
-		if !slices.Equal(lost, []string{"large (part 7 of an unfinished upload)"}) {
+		if !slices.Equal(lost, []string{"large, part 7"}) {
 			t.Errorf("lost: %q", lost)
 		}
 		c.must(c.admin.ResumeAfterRestore(c.ctx()))

@@ -228,6 +228,7 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 			Block:     o.Block,
 			Nodes:     missing[o.Block.Container].nodes,
 			S3:        o.Bucket.S3,
+			Part:      o.Part,
 		})
 		return true
 	}

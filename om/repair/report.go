@@ -199,7 +199,6 @@ func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, erro
 	if err != nil {
 		return nil, err
 	}
-	a.Planned = true
 	for _, step := range p.steps {
 		a.Steps = append(a.Steps, step.describe())
 	}

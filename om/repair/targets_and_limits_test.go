@@ -19,8 +19,8 @@ func TestPlanForALeavingNode(t *testing.T) {
 		leaver, before := s.nodes[0].id, s.describe()
 		plan := &ompb.Plan{NodeStates: map[string]string{leaver: string(ompb.Decommissioning)}}
 		report, err := s.repl.Report(&ompb.GetReplication{Plan: plan})
-		if err != nil || !report.Planned {
-			rt.Fatalf("%v, %v", report, err)
+		if err != nil {
+			rt.Fatal(err)
 		}
 		for id, info := range s.log {
 			copied := slices.ContainsFunc(report.Steps, func(x *ompb.PlannedStep) bool {

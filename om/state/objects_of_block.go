@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -25,6 +24,7 @@ type Reference struct {
 	Key    *ompb.KeyInfo // with all its blocks
 	Row    []byte        // identifies the pair, see Of
 	Past   bool          // Key is a past version or a part of an upload, and Bucket may be a deleted one
+	Part   uint32        // the number of that part, or 0
 }
 
 // NewReferences returns the References of a transaction, which must not end before its last use.
@@ -60,7 +60,12 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 		past := row[16] == pastReferenceKind || row[16] == partReferenceKind
 		found := Reference{Row: bytes.Clone(row), Past: past, Block: &commonpb.BlockID{
 			Container: binary.BigEndian.Uint64(row), Local: binary.BigEndian.Uint64(row[8:])}}
-		if found.Bucket, found.Key = r.version(found.Row[16:]); found.Key != nil && !f(found) {
+		if row[16] == partReferenceKind {
+			found.Bucket, found.Key, found.Part = r.part(found.Row[17:])
+		} else {
+			found.Bucket, found.Key = r.version(found.Row[16:])
+		}
+		if found.Key != nil && !f(found) {
 			return
 		}
 	}
@@ -68,9 +73,6 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 
 // version returns the version that a reference names, see referenceOf.
 func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
-	if name[0] == partReferenceKind {
-		return r.part(name[1:])
-	}
 	b := r.buckets[binary.BigEndian.Uint64(name[1:])]
 	if b == nil {
 		return nil, nil
@@ -90,8 +92,8 @@ func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 	return b, table.Versions.Get(r.c.tx, table.VersionKey(b.Id, key, p.generation, p.ordinal))
 }
 
-// part describes a part of an upload like a version. Its name says so, because an intact object may have the same key.
-func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo) {
+// part describes a part of an upload like a version, and returns its number.
+func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo, uint32) {
 	if r.uploads == nil {
 		r.uploads = map[string][]byte{}
 		for key := range table.Uploads.Scan(r.c.tx, nil, nil) {
@@ -100,11 +102,11 @@ func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo) {
 	}
 	key, part := r.uploads[string(row[:table.UploadIDSize])], table.Parts.Get(r.c.tx, row)
 	if key == nil || part == nil || r.buckets[binary.BigEndian.Uint64(key)] == nil {
-		return nil, nil
+		return nil, nil, 0
 	}
-	object := table.Unescape(key[8 : len(key)-table.UploadIDSize])
-	name := fmt.Sprintf("%s (part %d of an unfinished upload)", object, part.Number)
-	return r.buckets[binary.BigEndian.Uint64(key)], &ompb.KeyInfo{Key: name, Size: part.Size, Blocks: part.Blocks}
+	name := string(table.Unescape(key[8 : len(key)-table.UploadIDSize]))
+	return r.buckets[binary.BigEndian.Uint64(key)], &ompb.KeyInfo{Key: name, Size: part.Size, Blocks: part.Blocks},
+		part.Number
 }
 
 // BucketsOf returns the sorted ids of the buckets whose versions, also past ones, refer to blocks of a container,

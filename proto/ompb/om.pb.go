@@ -10470,7 +10470,6 @@ type ReplicationReport struct {
 	Balancer    *Balancer              `protobuf:"bytes,9,opt,name=balancer,proto3" json:"balancer,omitempty"`
 	Unlisted    uint64                 `protobuf:"varint,10,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // UNDER_REPLICATED containers that no object needs, because om lists no blocks of them
 	Steps       []*PlannedStep         `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"`        // if a plan was requested
-	Planned     bool                   `protobuf:"varint,12,opt,name=planned,proto3" json:"planned,omitempty"`   // false: an older om, which makes no plans
 	// Containers that may lack copies or shards, although their health does not say so yet: they are open and a member
 	// is lost, or a write to a member has failed and the members have not been compared since.
 	Doubtful      uint64          `protobuf:"varint,13,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
@@ -10584,13 +10583,6 @@ func (x *ReplicationReport) GetSteps() []*PlannedStep {
 		return x.Steps
 	}
 	return nil
-}
-
-func (x *ReplicationReport) GetPlanned() bool {
-	if x != nil {
-		return x.Planned
-	}
-	return false
 }
 
 func (x *ReplicationReport) GetDoubtful() uint64 {
@@ -10931,7 +10923,8 @@ type MissingObject struct {
 	Block     *commonpb.BlockID      `protobuf:"bytes,6,opt,name=block,proto3" json:"block,omitempty"` // the first one that is missing
 	// Datanodes that may have the block, and are down or have a failed disk; none: it is lost.
 	Nodes         []string `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	S3            bool     `protobuf:"varint,8,opt,name=s3,proto3" json:"s3,omitempty"` // as in BucketInfo
+	S3            bool     `protobuf:"varint,8,opt,name=s3,proto3" json:"s3,omitempty"`     // as in BucketInfo
+	Part          uint32   `protobuf:"varint,9,opt,name=part,proto3" json:"part,omitempty"` // not 0: it is this part of an unfinished upload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11020,6 +11013,13 @@ func (x *MissingObject) GetS3() bool {
 		return x.S3
 	}
 	return false
+}
+
+func (x *MissingObject) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
 }
 
 type SampleIDs struct {
@@ -19754,7 +19754,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\x15\n" +
 	"\x05nodes\x18\xc9\x01 \x03(\tR\x05nodes\x12\x1a\n" +
 	"\x05shard\x18\xca\x01 \x01(\rH\x00R\x05shard\x88\x01\x01B\b\n" +
-	"\x06_shard\"\xae\x06\n" +
+	"\x06_shard\"\x9a\x06\n" +
 	"\x11ReplicationReport\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12!\n" +
 	"\fleader_ready\x18\x02 \x01(\bR\vleaderReady\x12C\n" +
@@ -19768,8 +19768,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bbalancer\x18\t \x01(\v2\x12.ozone.om.BalancerR\bbalancer\x12\x1a\n" +
 	"\bunlisted\x18\n" +
 	" \x01(\x04R\bunlisted\x12+\n" +
-	"\x05steps\x18\v \x03(\v2\x15.ozone.om.PlannedStepR\x05steps\x12\x18\n" +
-	"\aplanned\x18\f \x01(\bR\aplanned\x12\x1a\n" +
+	"\x05steps\x18\v \x03(\v2\x15.ozone.om.PlannedStepR\x05steps\x12\x1a\n" +
 	"\bdoubtful\x18\r \x01(\x04R\bdoubtful\x125\n" +
 	"\bencoding\x18\xc8\x01 \x01(\v2\x18.ozone.om.EncodingReportR\bencoding\x1a:\n" +
 	"\fByStateEntry\x12\x10\n" +
@@ -19780,7 +19779,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aO\n" +
 	"\fSamplesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
-	"\x05value\x18\x02 \x01(\v2\x13.ozone.om.SampleIDsR\x05value:\x028\x01\"\xb0\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x13.ozone.om.SampleIDsR\x05value:\x028\x01J\x04\b\f\x10\r\"\xb0\x05\n" +
 	"\x0eEncodingReport\x12%\n" +
 	"\x0edefault_scheme\x18\x01 \x01(\tR\rdefaultScheme\x12\x1f\n" +
 	"\vauto_scheme\x18\x02 \x01(\tR\n" +
@@ -19819,7 +19818,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04past\x18\xdc\x01 \x01(\bR\x04past\"W\n" +
 	"\x0eMissingObjects\x121\n" +
 	"\aobjects\x18\x01 \x03(\v2\x17.ozone.om.MissingObjectR\aobjects\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\fR\x04next\"\xd7\x01\n" +
+	"\x04next\x18\x02 \x01(\fR\x04next\"\xeb\x01\n" +
 	"\rMissingObject\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x10\n" +
@@ -19829,7 +19828,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12+\n" +
 	"\x05block\x18\x06 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x14\n" +
 	"\x05nodes\x18\a \x03(\tR\x05nodes\x12\x0e\n" +
-	"\x02s3\x18\b \x01(\bR\x02s3\"\x1d\n" +
+	"\x02s3\x18\b \x01(\bR\x02s3\x12\x12\n" +
+	"\x04part\x18\t \x01(\rR\x04part\"\x1d\n" +
 	"\tSampleIDs\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x04R\x03ids\"\xe5\x01\n" +
 	"\bBalancer\x12\x18\n" +
