@@ -142,15 +142,10 @@ func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept 
 			blocks = append(blocks, &commonpb.Block{Id: &commonpb.BlockID{Container: p.container, Local: p.local}})
 		}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var keeping sync.WaitGroup
-	if len(blocks) > 0 && len(blocks) <= maxKept {
-		keeping.Go(func() { w.store.Client.KeepBlocks(ctx, blocks, kept) })
+	if len(blocks) == 0 || len(blocks) > maxKept {
+		return func() {}
 	}
-	return func() {
-		cancel()
-		keeping.Wait()
-	}
+	return ticks.Go(ctx, func(ctx context.Context) { w.store.Client.KeepBlocks(ctx, blocks, kept) })
 }
 
 // planPacks returns the pieces for one pack after the other.

@@ -37,11 +37,6 @@ func (c *Client) ForgetBackup(ctx context.Context) error {
 	return err
 }
 
-// KeepBlocks asks om, until ctx ends, not to delete blocks if they are freed. kept is BackupState.KeptNs.
-func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
-	c.keep(ctx, blocks, kept)
-}
-
 // ContainerReader reads the blocks of a container by their ids. It is not safe for concurrent use. In secure mode, it
 // works until its block token expires.
 type ContainerReader struct {

@@ -55,15 +55,9 @@ func (c *Client) RunWithLease(ctx context.Context, job string, report func() Job
 	}
 	l.Context, l.cancel = context.WithCancelCause(ctx)
 	// The lease is renewed until work has returned, also if ctx has ended before.
-	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		l.renew(renewing, period/jobRenewals)
-	}()
+	stop := ticks.Go(context.WithoutCancel(ctx), func(ctx context.Context) { l.renew(ctx, period/jobRenewals) })
 	err = work(l)
 	stop()
-	<-stopped
 	l.cancel(nil)
 	if errors.Is(context.Cause(l.Context), ErrJobLeaseLost) {
 		return ErrJobLeaseLost

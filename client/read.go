@@ -130,7 +130,7 @@ func (r *objectReader) next() (*chunk, error) {
 		blocks, kept := r.list.blocks, r.list.kept
 		r.wg.Go(func() { r.readAhead(p) })
 		if kept > 0 {
-			r.wg.Go(func() { r.c.keep(r.ctx, blocks, kept) })
+			r.wg.Go(func() { r.c.KeepBlocks(r.ctx, blocks, kept) })
 		}
 	}
 	select {

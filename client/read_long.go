@@ -94,9 +94,9 @@ const minKeepPause = 100 * time.Millisecond
 // firstKeep is the longest time before the first one. While space is short, om waits only seconds for it.
 const firstKeep = time.Second
 
-// keep informs om until ctx ends that these blocks are still read, so that they stay if the
-// object is deleted. Two such calls in a row may fail.
-func (c *Client) keep(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
+// KeepBlocks informs om until ctx ends that these blocks are still read, so that they stay if their object is deleted.
+// kept is the time for which om keeps them after each message. Two messages in a row may fail.
+func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
 	pause := max(kept/3, minKeepPause)
 	for wait := min(pause, firstKeep); ticks.Sleep(ctx, wait); wait = pause {
 		op := &ompb.KeepBlocks{Blocks: mapSlice(blocks, (*commonpb.Block).GetId)}

@@ -25,8 +25,7 @@ type History struct {
 	// The other fields are set for deleted buckets, and by UndeleteBucket.
 	Deleted   time.Time
 	DeletedBy string
-	Full      Moment    // before the deletions that emptied the bucket
-	Emptied   time.Time // of the first of these deletions
+	Full      Moment // before the deletions that emptied the bucket
 }
 
 func historyFrom(h *ompb.HistoryInfo) *History {
@@ -38,8 +37,7 @@ func historyFrom(h *ompb.HistoryInfo) *History {
 		Objects: h.GetObjects(), Bytes: h.GetBytes(), Snapshots: int(h.GetSnapshots()), ForkedFrom: h.GetForkedFrom(),
 		Schedule: SnapshotSchedule{Hourly: h.GetSchedule().GetHourly(), Daily: h.GetSchedule().GetDaily()},
 		Deleted:  fromNS(h.GetDeletedNs()), DeletedBy: h.GetDeletedBy(),
-		Full: Moment{Index: h.GetEmptiedIndex()}, Emptied: fromNS(h.GetEmptiedNs()),
-		Expires: fromNS(h.GetExpiresNs()),
+		Full: Moment{Index: h.GetEmptiedIndex()}, Expires: fromNS(h.GetExpiresNs()),
 	}
 }
 

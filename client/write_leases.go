@@ -112,15 +112,8 @@ func (p *leasePool) usable(l lease, now time.Time) bool {
 	if !now.Before(l.expires) || p.c.health.closed.has(l.id.GetContainer()) {
 		return false
 	}
-	if l.onFailedNodes {
-		return true
-	}
-	for _, n := range l.replicas {
-		if p.c.health.failed.has(n.GetId()) {
-			return false
-		}
-	}
-	return true
+	failed := func(n *commonpb.Node) bool { return p.c.health.failed.has(n.GetId()) }
+	return l.onFailedNodes || !slices.ContainsFunc(l.replicas, failed)
 }
 
 // forget drops all leases, so that the next writes get new ones.

@@ -39,6 +39,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -108,12 +109,9 @@ func (c *Cluster) openClient() {
 
 // background runs f until the cluster closes.
 func (c *Cluster) background(f func(context.Context)) {
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { f(ctx) })
+	stop := ticks.Go(context.Background(), f)
 	c.parts = append(c.parts, func() error {
 		stop()
-		running.Wait()
 		return nil
 	})
 }

@@ -19,11 +19,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/om"
 )
 
-// om's tables are a cache of the journal, in a folder whose name the labels have. New tables always get a new name,
-// because an om that hangs keeps the lock of its folder, and a disk that returns may bring old tables.
-const tablesPrefix = disks.TablesPrefix
-
-// tablesPlace is where an om has its tables.
+// tablesPlace is where an om has its tables. They are a cache of the journal, in a folder whose name the labels have.
+// New tables always get a new name, because an om that hangs keeps the lock of its folder, and a disk that returns may
+// bring old tables.
 type tablesPlace struct {
 	disk *disks.Disk
 	dir  string
@@ -64,7 +62,7 @@ func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures 
 	if fresh = cmp.Or(fresh, p.set.Roomiest(filepath.Dir(last.dir))); fresh == nil {
 		return last, errNoDisk
 	}
-	return tablesPlace{fresh, filepath.Join(fresh.Path, tablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
+	return tablesPlace{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
 }
 
 // checkDisk returns an error if a disk cannot be written to, unless it is only full.
@@ -139,7 +137,7 @@ func (p *omProcess) dropOldTables(current tablesPlace) {
 	for _, d := range append(p.set.InUse(), current.disk) {
 		var old []string
 		if d.Trouble() != nil || p.set.Do(context.Background(), d, func() (err error) {
-			old, err = filepath.Glob(filepath.Join(d.Path, tablesPrefix+"????????", "in_use.lock")) // only om's
+			old, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock")) // only om's
 			return err
 		}) != nil {
 			continue

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
@@ -58,12 +59,8 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 	if len(contents) == 0 {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
-	var distinct [][]byte
-	for _, content := range contents {
-		distinct = append(distinct, content)
-	}
-	slices.SortFunc(distinct, bytes.Compare)
-	for _, content := range slices.CompactFunc(distinct, bytes.Equal) {
+	sorted := slices.SortedFunc(maps.Values(contents), bytes.Compare)
+	for _, content := range slices.CompactFunc(sorted, bytes.Equal) {
 		var k backuppb.Key
 		if proto.Unmarshal(content, &k) != nil || k.Format != keyFormat {
 			continue

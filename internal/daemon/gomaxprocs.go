@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"runtime"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -52,9 +51,8 @@ func adaptSlots(svc Service) (stop func()) {
 	}
 	s := slots{all: runtime.GOMAXPROCS(0)}
 	now, last, used := s.all, time.Now(), processorTime()
-	ctx, cancel := context.WithCancel(context.Background())
-	var adapting sync.WaitGroup
-	adapting.Go(func() {
+	return ticks.Go(context.Background(), func(ctx context.Context) {
+		defer runtime.GOMAXPROCS(s.all)
 		for wait, idle := loadEvery, 0; ticks.Sleep(ctx, wait); {
 			t, u := time.Now(), processorTime()
 			n := s.next(l.Running(), u-used, t.Sub(last)-wait)
@@ -70,11 +68,6 @@ func adaptSlots(svc Service) (stop func()) {
 			}
 		}
 	})
-	return func() {
-		cancel()
-		adapting.Wait()
-		runtime.GOMAXPROCS(s.all)
-	}
 }
 
 // slots determines the number of scheduler slots of a server.

@@ -29,19 +29,24 @@ func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	}
 }
 
+// Go runs f in a goroutine. stop cancels the context of f, and waits until f has returned.
+func Go(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { f(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 // Start calls f at each interval until stop is called. stop waits for the last call to end.
 func Start(interval time.Duration, f func(now time.Time)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() {
+	return Go(context.Background(), func(ctx context.Context) {
 		for now := range Every(ctx, interval) {
 			f(now)
 		}
 	})
-	return func() {
-		cancel()
-		wg.Wait()
-	}
 }
 
 // Sleep waits for d. It returns false if ctx ends first.

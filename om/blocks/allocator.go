@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -29,7 +30,7 @@ type allocator struct {
 	ids     *ids.Range
 	propose proposeFunc
 
-	growing chan struct{} // semaphore of one: a container is being created
+	growing ticks.Mutex // held while a container is being created
 
 	mu   sync.Mutex
 	open map[uint64]*openContainer
@@ -46,7 +47,7 @@ type openContainer struct {
 func newAllocator(cfg *Config, view *fleet.View, nodes *fleet.Registry, ids *ids.Range,
 	propose proposeFunc) *allocator {
 	return &allocator{cfg: cfg, view: view, nodes: nodes, ids: ids, propose: propose,
-		growing: make(chan struct{}, 1), open: map[uint64]*openContainer{}}
+		open: map[uint64]*openContainer{}}
 }
 
 func (a *allocator) add(c *ompb.ContainerInfo, nodes []*commonpb.Node, plain bool) {
@@ -248,12 +249,10 @@ func (c *openContainer) isOn(nodes []string) bool {
 
 // grow creates containers until target of them fit the request. It fails only if there is none.
 func (a *allocator) grow(ctx context.Context, r allocRequest, target int) ([]*openContainer, error) {
-	select {
-	case a.growing <- struct{}{}:
-		defer func() { <-a.growing }()
-	case <-ctx.Done():
-		return nil, ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for a container to be created")
+	if err := a.growing.LockContext(ctx); err != nil {
+		return nil, ozerr.Wrap(ozerr.Timeout, err, "waiting for a container to be created")
 	}
+	defer a.growing.Unlock()
 	usable := a.usable(r)
 	for range target {
 		if len(usable) >= target {

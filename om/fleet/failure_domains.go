@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -116,11 +117,7 @@ func countPerDomain(domains []FailureDomain) (machines, racks map[FailureDomain]
 
 // losable returns how many of the fullest domains have at most `parity` shards together.
 func losable(shards map[FailureDomain]int, parity int) (n int) {
-	counts := make([]int, 0, len(shards))
-	for _, count := range shards {
-		counts = append(counts, count)
-	}
-	slices.Sort(counts)
+	counts := slices.Sorted(maps.Values(shards))
 	for _, count := range slices.Backward(counts) {
 		if parity -= count; parity >= 0 {
 			n++

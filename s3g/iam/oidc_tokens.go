@@ -17,6 +17,8 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/time/rate"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // verifier verifies the tokens of identity providers. It fetches the keys of the providers with a
@@ -171,7 +173,7 @@ var errFetching = errors.New("too many requests wait for the identity provider")
 
 // fetched holds the last response from a URL.
 type fetched struct {
-	turn    chan struct{} // has room for one request at a time
+	turn    ticks.Mutex // held during a request
 	tried   time.Time
 	waiting atomic.Int32
 	last    atomic.Pointer[response]
@@ -191,18 +193,18 @@ func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.mu.Lock()
 	e := f.known[r.URL.String()]
 	if e == nil {
-		e = &fetched{turn: make(chan struct{}, 1)}
+		e = &fetched{}
 		e.last.Store(&response{err: errFetching})
 		f.known[r.URL.String()] = e // the URLs are those of providers that administrators have created
 	}
 	f.mu.Unlock()
 	if e.waiting.Add(1) <= maxFetchWaits {
-		e.turn <- struct{}{}
+		e.turn.Lock()
 		if now := f.now(); now.Sub(e.tried) >= fetchEvery {
 			e.tried = now
 			e.last.Store(fetch(r, f.next, now, e.last.Load()))
 		}
-		<-e.turn
+		e.turn.Unlock()
 	}
 	e.waiting.Add(-1)
 	a := e.last.Load()

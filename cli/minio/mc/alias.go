@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
 // alias is a store with credentials.
@@ -73,11 +74,7 @@ func (s *session) save(c *configuration) error {
 	if err := os.MkdirAll(filepath.Dir(s.configPath()), 0o700); err != nil {
 		return err
 	}
-	next := s.configPath() + ".new"
-	if err := os.WriteFile(next, content, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(next, s.configPath())
+	return atomicfile.ReplaceFile(s.configPath(), content, atomicfile.Sync)
 }
 
 // find returns the alias name: the one in the variable MC_HOST_name, or the configured one.

@@ -260,10 +260,5 @@ func matchARN(p, v string) bool {
 	if len(ps) != 6 || len(vs) != 6 {
 		return len(ps) == 1 && p == star
 	}
-	for i := range ps {
-		if !match(ps[i], vs[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(ps, vs, match)
 }

@@ -28,6 +28,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
@@ -120,11 +121,8 @@ func Run(ctx context.Context, o Options, p *Progress) error {
 	if err := im.confirmSource(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var counting sync.WaitGroup
-	counting.Go(func() { im.count(ctx) })
-	defer counting.Wait()
-	defer cancel()
+	stopCounting := ticks.Go(ctx, im.count)
+	defer stopCounting()
 	return im.run(func() error { return im.compareStores(ctx) })
 }
 
