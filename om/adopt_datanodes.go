@@ -20,7 +20,7 @@ import (
 // Invariant: a datanode obeys the oms of one raftnode.Identity. It changes to another one only when an operator asks
 // that om to adopt it, and only to a later recovery of the same cluster. An om serves clients only while the datanodes
 // follow it (see checkFollowed). So metadata that was merely started can neither delete data nor answer requests.
-// A restore of the whole store has no datanodes yet, and serves without any until one of its original reports.
+// A restore of the whole store adopts none, see restoredStore.
 //
 // The request is deliberately not stored. Otherwise a copy that has adopted datanodes in a drill would adopt the real
 // ones too. The rejected alternative is that the latest recovery wins by itself unless timeouts suggest a mistake.
@@ -40,6 +40,9 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 			strings.Join(others, ", "), s.cfg.ID)
 	}
 	candidates := s.foreign.ofCluster(t.identity.Cluster)
+	if why := s.restoredStore().objection(candidates); why != "" {
+		return nil, ozerr.New(ozerr.InvalidRequest, "%s", why)
+	}
 	for _, hb := range candidates {
 		if err := s.checkAdoptable(hb); err != nil {
 			return nil, err
@@ -66,7 +69,7 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 		}
 	}
 	for _, n := range t.nodes.All() {
-		if !t.follows(n.Node.Id) {
+		if n.Node.Id != ompb.BackupNode && !t.follows(n.Node.Id) {
 			result.Absent = append(result.Absent, describeNode(n.Node))
 		}
 	}
@@ -101,12 +104,22 @@ func (s *Server) checkFollowed() error {
 	if why := s.superseded.Load(); why != nil {
 		return *why
 	}
-	if s.followed.Load() || s.released.Load() {
+	followed := s.followed.Load() || s.released.Load()
+	if followed && !s.foreign.some.Load() {
 		return nil
 	}
 	own := s.node.Identity()
-	others := s.foreign.ofCluster(own.Cluster)
-	if own.Recovery != 0 && len(others) == 0 && s.justRestored() {
+	others, restored := s.foreign.ofCluster(own.Cluster), s.restoredStore()
+	if why := restored.objection(others); why != "" && (restored.GetPaused() || !followed) {
+		return ozerr.New(ozerr.NotLeader, "%s", why)
+	}
+	if followed {
+		return nil
+	}
+	if restored.alone && len(others) == 0 {
+		if !s.cfg.AdoptAutomatically && time.Since(s.opened) < s.cfg.DatanodeWait {
+			return ozerr.New(ozerr.NotLeader, "%s has just started, and listens for the original store", s.cfg.ID)
+		}
 		return nil
 	}
 	if own.Recovery != 0 && !s.cfg.AdoptAutomatically {

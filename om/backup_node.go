@@ -10,7 +10,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -153,17 +152,4 @@ func (s *Server) endRestore(ctx context.Context, t *leaderState) error {
 	t.repair.NodeForgotten(ompb.BackupNode)
 	s.log.Info().Msg("the restore is finished: no object is read from the backup any more")
 	return nil
-}
-
-// justRestored reports whether the backup is the only registered datanode.
-func (s *Server) justRestored() bool {
-	only, _ := raftnode.Read(s.node, func(tx *table.Txn) (only bool) { // false after an error
-		for id := range table.Nodes.Scan(tx, nil, nil) {
-			if only = string(id) == ompb.BackupNode; !only {
-				break
-			}
-		}
-		return only
-	})
-	return only
 }

@@ -108,13 +108,10 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 	if sameCluster && registered && hb.Recovery > own.Recovery {
 		return nil, s.supersede(hb)
 	}
-	isNew, invited := s.foreign.add(hb)
-	if sameCluster { // there are datanodes after all
-		s.released.Store(false)
-		if s.justRestored() {
-			s.followed.Store(false) // only the backup has followed
-		}
+	if sameCluster {
+		s.released.Store(false) // there are datanodes after all
 	}
+	isNew, invited := s.foreign.add(hb)
 	if isNew && !(sameCluster && s.cfg.AdoptAutomatically) {
 		s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Stringer("cluster", identityOf(hb)).
 			Msg("a datanode of another cluster")

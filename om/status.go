@@ -117,8 +117,9 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 }
 
 func (s *Server) describeForeignNodes(t *leaderState, f *status.Facts) {
+	restored := s.restoredStore()
 	for _, n := range s.foreign.list() {
-		if n.ClusterId == t.identity.Cluster && n.Recovery < t.identity.Recovery {
+		if n.ClusterId == t.identity.Cluster && n.Recovery < t.identity.Recovery && !restored.isOriginal(n.Heartbeat) {
 			f.Unadopted = append(f.Unadopted, describeNode(n.Node))
 		} else {
 			f.Foreign = append(f.Foreign, fmt.Sprintf("%s: %v", describeNode(n.Node), identityOf(n.Heartbeat)))

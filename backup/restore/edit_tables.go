@@ -2,6 +2,7 @@ package restore
 
 import (
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -17,6 +18,7 @@ type edit struct {
 	Options
 	Result
 	point   *backup.Loaded
+	now     time.Time
 	catalog *backup.Catalog
 	load    float64 // the share of the free space that the containers will take
 }
@@ -47,7 +49,8 @@ func (e *edit) apply(tx *table.Txn) {
 		table.Containers.Put(tx, id, c)
 	}
 	_, e.Objects = state.TotalUsage(tx)
-	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true}
+	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
+		Recovery: uint64(e.now.UnixMicro())}
 	if !e.Attacked.IsZero() {
 		row.AttackedNs = e.Attacked.UnixNano()
 	}

@@ -64,8 +64,8 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		return Result{}, err
 	}
 	defer z.Close()
-	e := &edit{Options: o, point: point, catalog: backup.NewCatalog(present)}
-	err = raftnode.Restore(o.Dir, o.ID, z, time.Now(), func(tx *table.Txn) error {
+	e := &edit{Options: o, point: point, now: time.Now(), catalog: backup.NewCatalog(present)}
+	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
 		switch e.apply(tx); {
 		case tx.Err() != nil:
 			return tx.Err()

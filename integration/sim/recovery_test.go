@@ -242,35 +242,99 @@ func TestCopyFromADrillNeverWins(t *testing.T) {
 	})
 }
 
-// An om is started by mistake with the directory from a drill in which the whole store was restored. Such metadata has
-// no datanodes of its own, so it serves with the backup alone until it hears from those of the original.
+// restoreWholeStore makes a backup of the whole store, writes one more object, and gives om1 the restored metadata.
+func (c *cluster) restoreWholeStore() {
+	v := newVault(c.t, false)
+	c.stop(gateways...)
+	c.backup = v.config()
+	c.start(gateways...)
+	c.awaitBackup(3 * time.Minute)
+	c.stop(gateways...)
+	at, points := v.points()
+	c.put("after the backup")
+	point, _, err := wholestore.Newest(c.ctx(), at, points)
+	c.must(err)
+	c.stop("om1")
+	c.dirs["om1"] = c.newDir()
+	_, err = restore.Restore(c.ctx(), at, point, restore.Options{Dir: c.dirs["om1"], ID: "om1", Progress: func(int) {}})
+	c.must(err)
+}
+
+// An om is started by mistake with the directory from a drill in which the whole store was restored. It even gets a
+// datanode of its own before it hears from those of the original.
 func TestRestoredStoreBesideItsOriginal(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		v := newVault(c.t, false)
-		c.stop(gateways...)
-		c.backup = v.config()
-		c.start(gateways...)
-		c.awaitBackup(3 * time.Minute)
-		at, points := v.points()
-		c.put("after the backup")
-		point, _, err := wholestore.Newest(c.ctx(), at, points)
-		c.must(err)
-		c.stop("om1")
-		c.dirs["om1"] = c.newDir()
-		_, err = restore.Restore(c.ctx(), at, point, restore.Options{Dir: c.dirs["om1"], ID: "om1", Progress: func(int) {}})
-		c.must(err)
-
-		c.net.Partition([]string{"om1"}, datanodes)
-		c.start("om1")
-		time.Sleep(10 * time.Second)
+		c.restoreWholeStore()
+		c.net.Partition([]string{"om1", "dn6"}, without(servers, "om1"))
+		c.start("om1", "dn6")
+		time.Sleep(20 * time.Second)
 		user := c.newClient("user", "om1")
-		_, err = user.BackupState(c.ctx(), &ompb.GetBackupState{Address: "s3g1:9860"}) // as a gateway does
+		_, err := user.GetObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "early"}, "")
 		c.must(err)
 
 		c.heal()
 		time.Sleep(30 * time.Second)
-		c.refused(c.get(user, "after the backup"), ompb.AdoptCommand)
+		c.refused(c.get(user, "after the backup"), "belongs to its original")
 		c.want("early", "after the backup")
+	})
+}
+
+// An empty om starts at the same time as the om from such a drill. It must not join that one.
+func TestEmptyOMBesideARestoredStore(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		own := c.dirs["om1"]
+		c.restoreWholeStore()
+		c.stop(datanodes...)
+		c.wipe("om2")
+		c.start("om1", "om2")
+		time.Sleep(3 * time.Second)
+		c.start(datanodes...)
+		time.Sleep(time.Minute)
+
+		c.stop("om1")
+		c.dirs["om1"] = own
+		c.start("om1")
+		c.await("the cluster works", time.Minute, c.healthy)
+		c.want("early", "after the backup")
+	})
+}
+
+// One datanode has survived the disaster. If it were adopted, it would delete what was written after the backup.
+func TestRestoredStoreAdoptsNoDatanode(t *testing.T) {
+	scenario(t, func(c *cluster) {
+		c.restoreWholeStore()
+		c.wipe("om2", "om3", "dn1", "dn2", "dn3", "dn4")
+		c.start(servers...)
+		_, err := c.adopt()
+		c.refused(err, "stop that datanode")
+
+		c.stop("dn5")
+		time.Sleep(time.Minute)
+		c.awaitRestore(5 * time.Minute)
+		c.want("early")
+		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.start("dn5")
+		time.Sleep(30 * time.Second)
+		c.want("early")
+		_, err = c.adopt()
+		c.refused(err, "belongs to its original")
+	})
+}
+
+// The backup of a store without data is not needed from the start. Datanodes that come later must still be accepted.
+func TestRestoreWithoutData(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(3 * time.Minute)
+		c.close()
+		at, points := v.points()
+		c = v.restoreTo(newSite(v.t, 0, 0), at, points, false)
+		time.Sleep(time.Minute)
+		c.start("dn1")
+		time.Sleep(time.Minute)
+		nodes, err := c.admin.ListNodes(c.ctx())
+		if c.must(err); len(nodes) != 1 || nodes[0].Health != "HEALTHY" {
+			c.t.Errorf("the datanodes are %+v", nodes)
+		}
 	})
 }
 

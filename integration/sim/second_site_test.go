@@ -39,7 +39,7 @@ func newSite(t *testing.T, disks int, capacity int64) *cluster {
 		c.disks[fmt.Sprint("dn", i+1)] = &disk{files: vfstest.NewMem(capacity)}
 	}
 	c.changeOM = func(cfg *om.Config) {
-		cfg.Blocks.Replication, cfg.Blocks.MinFree, cfg.Lifecycle.Day = min(disks, 3), 1<<20, 10*time.Second
+		cfg.Blocks.Replication, cfg.Blocks.MinFree, cfg.Lifecycle.Day = max(1, min(disks, 3)), 1<<20, 10*time.Second
 	}
 	c.admin = c.newClient("admin", c.oms...)
 	t.Cleanup(c.close)

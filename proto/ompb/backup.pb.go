@@ -30,8 +30,9 @@ type RestoreInfo struct {
 	TimeNs int64                  `protobuf:"varint,2,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"` // of the point
 	Bytes  uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // of all its blocks
 	// Until ResumeAfterRestore, the store sends no events, applies no lifecycle rules, and gives out no job leases.
-	Paused        bool  `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	AttackedNs    int64 `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
+	Paused        bool   `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	AttackedNs    int64  `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
+	Recovery      uint64 `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // the time of the restore in microseconds; datanodes of earlier recoveries are the original's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -97,6 +98,13 @@ func (x *RestoreInfo) GetPaused() bool {
 func (x *RestoreInfo) GetAttackedNs() int64 {
 	if x != nil {
 		return x.AttackedNs
+	}
+	return 0
+}
+
+func (x *RestoreInfo) GetRecovery() uint64 {
+	if x != nil {
+		return x.Recovery
 	}
 	return 0
 }
@@ -434,14 +442,15 @@ var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/backup.proto\x12\bozone.om\"\x8b\x01\n" +
+	"\x11ompb/backup.proto\x12\bozone.om\"\xa7\x01\n" +
 	"\vRestoreInfo\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06paused\x18\x04 \x01(\bR\x06paused\x12\x1f\n" +
 	"\vattacked_ns\x18\x05 \x01(\x03R\n" +
-	"attackedNs\"h\n" +
+	"attackedNs\x12\x1a\n" +
+	"\brecovery\x18\x06 \x01(\x04R\brecovery\"h\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
