@@ -231,7 +231,15 @@ type CopyOptions struct {
 	Checksums []Checksum
 }
 
-// CopyObject creates the object dst with the content of src. Both share the stored bytes.
+// WeakerThan reports whether the bytes of o may have less redundancy than a new object in the bucket would get. A copy
+// in that bucket must not share them.
+func (o *Object) WeakerThan(b *Bucket) bool {
+	_, chosen := ompb.ParseScheme(o.Bucket.Scheme) // the other schemes are as safe as three replicas
+	return (o.Replication == One && b.Replication != One) || (chosen && o.Bucket.Scheme != b.Scheme)
+}
+
+// CopyObject creates the object dst with the content of src. Both share the stored bytes, so the copy has the
+// redundancy of src: see Object.WeakerThan.
 func (c *Client) CopyObject(ctx context.Context, src, dst KeyRef, o CopyOptions) (Object, error) {
 	op := &ompb.CopyKey{
 		Source:              bucketRefTo(src.BucketRef),

@@ -46,9 +46,28 @@ func (f *files) transfer(ctx context.Context, args []string, force bool, do func
 
 func copyFiles(ctx context.Context, f *files, given flags, args []string) error {
 	return f.transfer(ctx, args, given.has("f"), func(from, to client.KeyRef) error {
+		if err := f.checkRedundancy(ctx, from, to.BucketRef); err != nil {
+			return err
+		}
 		_, err := f.store.CopyObject(ctx, from, to, client.CopyOptions{})
 		return err
 	})
+}
+
+// checkRedundancy refuses a copy that would be less safe than the other files of its bucket.
+func (f *files) checkRedundancy(ctx context.Context, from client.KeyRef, to client.BucketRef) error {
+	if from.BucketRef == to {
+		return nil
+	}
+	o, err := f.store.GetObject(ctx, from, "")
+	if err != nil {
+		return err
+	}
+	b, err := f.store.GetBucket(ctx, to, "")
+	if err == nil && o.WeakerThan(&b) {
+		return fmt.Errorf("a copy of `%s' would not get the redundancy of its new bucket: use -get and -put", from.Key)
+	}
+	return err
 }
 
 // move renames keys, a folder one key after the other.

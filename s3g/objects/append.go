@@ -75,7 +75,10 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	defer func() { _ = body.Close() }()
 	var digests client.Digests
 	options.Storage, options.Encryption = s.Classes.config(o.Meta.StorageClass), encrypter.Encryption()
-	options.Storage.Replication, options.ExpectedOwner = o.Replication, r.ExpectedOwner(on)
+	options.ExpectedOwner = r.ExpectedOwner(on)
+	if o.Replication != client.One { // the new bytes are as safe as the old ones, and as the bucket requires
+		options.Storage.Replication = o.Replication
+	}
 	options.Finish = func(int64) (_ client.Digests, err error) {
 		if digests, err = encrypter.Digests(body); err == nil {
 			err = s.allowMoreNow(r, on)

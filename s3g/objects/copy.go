@@ -150,7 +150,7 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 		if err != nil {
 			return from, err
 		}
-		obj, err := s.copyVersion(r, src, &from, spec, o)
+		obj, err := s.copyVersion(r, on, src, &from, spec, o)
 		if (!errors.Is(err, ozerr.PreconditionFailed) && !errors.Is(err, ozerr.VersionNotFound)) ||
 			!s.overwritten(r, src, &from) {
 			return obj, err
@@ -160,8 +160,8 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 }
 
 // copyVersion copies exactly the version from.
-func (s *Service) copyVersion(r *request.Request, src client.KeyRef, from *client.Object, spec encryption.Spec,
-	o client.CopyOptions) (client.Object, error) {
+func (s *Service) copyVersion(r *request.Request, on *request.Resource, src client.KeyRef, from *client.Object,
+	spec encryption.Spec, o client.CopyOptions) (client.Object, error) {
 	if err := checkSource(o.SourceCondition, from); err != nil {
 		return client.Object{}, err
 	}
@@ -173,8 +173,11 @@ func (s *Service) copyVersion(r *request.Request, src client.KeyRef, from *clien
 	if err != nil {
 		return client.Object{}, err
 	}
-	// Shared blocks stay as they are stored, which must suit the class of the copy.
-	if !sharable(from, spec) || !s.Classes.suits(from.Meta.StorageClass, o.Meta.StorageClass) {
+	to, err := s.targetBucket(r, on, src, from)
+	if err != nil {
+		return client.Object{}, err
+	}
+	if !sharable(from, spec) || !s.Classes.suits(from, to, o.Meta.StorageClass) {
 		return s.copyBytes(r, from, customer, spec, o)
 	}
 	o.SourceCondition.IfGeneration = from.Generation
@@ -188,6 +191,19 @@ func (s *Service) copyVersion(r *request.Request, src client.KeyRef, from *clien
 		return client.Object{}, err
 	}
 	return s.Store.CopyObject(r.Context(), src, r.KeyRef(), o)
+}
+
+// targetBucket returns the bucket into which r copies from. It asks om only if that bucket is not known yet.
+func (s *Service) targetBucket(r *request.Request, on *request.Resource, src client.KeyRef,
+	from *client.Object) (*client.Bucket, error) {
+	if src.BucketRef == r.KeyRef().BucketRef {
+		return &from.Bucket, nil
+	}
+	if on.Bucket != nil {
+		return on.Bucket, nil
+	}
+	b, err := s.Store.GetBucket(r.Context(), r.KeyRef().BucketRef, r.ExpectedOwner(on))
+	return &b, err
 }
 
 // replaceRedirect gives a copy the website redirect in the request. As on AWS, it never gets that of

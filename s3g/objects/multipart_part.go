@@ -130,7 +130,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 // block would keep all of it on the disks. Clients that upload and copy with the same part size ask for such ranges.
 func (s *Service) sharablePart(src *client.Object, want span, up *client.Upload) (client.Part, bool) {
 	if src.Encryption != nil || up.Encryption != nil || storage.OnlyAtSource(src) ||
-		!s.Classes.suits(src.Meta.StorageClass, up.Meta.StorageClass) {
+		!s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
 		return client.Part{}, false
 	}
 	parts, at := src.Parts, int64(0)

@@ -34,8 +34,9 @@ func (c Classes) config(class string) client.ReplicationConfig {
 	return client.ReplicationConfig{Scheme: c[class]}
 }
 
-// suits reports whether the blocks of an object of the class from are stored as the class to requires. Those of
-// REDUCED_REDUNDANCY suit no other class, because earlier builds gave them a single replica.
-func (c Classes) suits(from, to string) bool {
-	return from == to || (c[from] == c[to] && from != "REDUCED_REDUNDANCY")
+// suits reports whether the blocks of from are stored as an object of the class in the bucket must be, so that a copy
+// can share them. Those of REDUCED_REDUNDANCY never are, because earlier builds gave them a single replica.
+func (c Classes) suits(from *client.Object, to *client.Bucket, class string) bool {
+	was := from.Meta.StorageClass
+	return c[was] == c[class] && was != "REDUCED_REDUNDANCY" && !from.WeakerThan(to)
 }

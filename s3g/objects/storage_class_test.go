@@ -21,9 +21,10 @@ func TestClasses(t *testing.T) {
 	}
 	for pair, want := range map[[2]string]bool{
 		{"", "ONEZONE_IA"}: true, {"", "STANDARD_IA"}: false, {"", "REDUCED_REDUNDANCY"}: true,
-		{"REDUCED_REDUNDANCY", ""}: false, {"REDUCED_REDUNDANCY", "REDUCED_REDUNDANCY"}: true,
+		{"REDUCED_REDUNDANCY", ""}: false, {"REDUCED_REDUNDANCY", "REDUCED_REDUNDANCY"}: false,
 	} {
-		if classes.suits(pair[0], pair[1]) != want {
+		from := &client.Object{ObjectInfo: client.ObjectInfo{Meta: client.Meta{StorageClass: pair[0]}}}
+		if classes.suits(from, &client.Bucket{}, pair[1]) != want {
 			t.Errorf("a copy from %q to %q shares blocks: %v", pair[0], pair[1], !want)
 		}
 	}
