@@ -128,3 +128,14 @@ func bucketFrom(b *ompb.BucketInfo) Bucket {
 		Usage:              usageFrom(b.GetUsage()), History: historyFrom(b.GetHistory()), Copying: b.GetFork() != nil,
 	}
 }
+
+// failures returns how many datanodes may fail without the loss of an object of the bucket.
+func (b *Bucket) failures() int {
+	if s, chosen := ompb.ParseScheme(b.Scheme); chosen {
+		return s.Parity
+	}
+	if b.Replication == One {
+		return 0
+	}
+	return 2 // three replicas, or the automatic scheme
+}

@@ -231,11 +231,15 @@ type CopyOptions struct {
 	Checksums []Checksum
 }
 
-// WeakerThan reports whether the bytes of o may have less redundancy than a new object in the bucket would get. A copy
-// in that bucket must not share them.
+// WeakerThan reports whether the bytes of o survive fewer failures than those of a new object in b. A copy in b must
+// not share them.
 func (o *Object) WeakerThan(b *Bucket) bool {
-	_, chosen := ompb.ParseScheme(o.Bucket.Scheme) // the other schemes are as safe as three replicas
-	return (o.Replication == One && b.Replication != One) || (chosen && o.Bucket.Scheme != b.Scheme)
+	// om converts single replicas if their bucket gets a scheme, except those that earlier builds wrote for this class.
+	converted := o.Bucket.Scheme != "" && o.Bucket.Scheme != SchemeNone && o.Meta.StorageClass != "REDUCED_REDUNDANCY"
+	if o.Replication == One && !converted {
+		return b.failures() > 0
+	}
+	return o.Bucket.failures() < b.failures()
 }
 
 // CopyObject creates the object dst with the content of src. Both share the stored bytes, so the copy has the

@@ -117,6 +117,6 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 			Msg("a datanode of another cluster")
 	}
 	s.reported.Store(true)
-	return &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery,
-		Adopt: invited || s.cfg.AdoptAutomatically}, nil
+	adopt := invited || (s.cfg.AdoptAutomatically && !s.restoredStore().isOriginal(hb))
+	return &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery, Adopt: adopt}, nil
 }

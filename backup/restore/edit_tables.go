@@ -50,7 +50,7 @@ func (e *edit) apply(tx *table.Txn) {
 	}
 	_, e.Objects = state.TotalUsage(tx)
 	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
-		Recovery: uint64(e.now.UnixMicro())}
+		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1)}
 	if !e.Attacked.IsZero() {
 		row.AttackedNs = e.Attacked.UnixNano()
 	}

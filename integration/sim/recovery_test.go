@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -307,6 +308,11 @@ func TestRestoredStoreAdoptsNoDatanode(t *testing.T) {
 		c.start(servers...)
 		_, err := c.adopt()
 		c.refused(err, "stop that datanode")
+		c.stop("om1")
+		c.changeOM = func(cfg *om.Config) { cfg.AdoptAutomatically = true }
+		c.start("om1")
+		time.Sleep(time.Minute)
+		c.refused(c.get(c.newClient("user", "om1"), "early"), "stop that datanode")
 
 		c.stop("dn5")
 		time.Sleep(time.Minute)

@@ -32,7 +32,7 @@ type RestoreInfo struct {
 	// Until ResumeAfterRestore, the store sends no events, applies no lifecycle rules, and gives out no job leases.
 	Paused        bool   `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
 	AttackedNs    int64  `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
-	Recovery      uint64 `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // the time of the restore in microseconds; datanodes of earlier recoveries are the original's
+	Recovery      uint64 `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
