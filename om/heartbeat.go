@@ -68,7 +68,7 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	if isForeign(hb, t.identity) { // the cluster has only just got its name
 		return s.answerForeign(hb, t.identity)
 	}
-	if err := s.compareLogs(t, hb); err != nil {
+	if err := s.compareLogs(ctx, t, hb); err != nil {
 		return nil, err
 	}
 	s.accept(hb)
@@ -112,7 +112,10 @@ func (s *Server) accept(hb *dnpb.Heartbeat) {
 //
 // If the datanode is registered here, this om is outdated and ends. Any other datanode may come from a clone of the
 // cluster, so it is only refused: the registered ones tell whether this om is outdated.
-func (s *Server) compareLogs(t *leaderState, hb *dnpb.Heartbeat) error {
+//
+// The changes may also be those of a later leader, of which this om has not heard yet. So it ends only if a majority
+// confirms, after the heartbeat has arrived, that it still leads in the term of t.
+func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
 	stranger := !t.nodes.Has(hb.Node.Id) && !t.nodes.Empty()
 	switch {
 	case t.follows(hb.Node.Id):
@@ -121,6 +124,12 @@ func (s *Server) compareLogs(t *leaderState, hb *dnpb.Heartbeat) error {
 		return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
 			"metadata: correct the addresses of om, or empty its directories to use it here")
 	case !stranger && hb.Acknowledged > t.began:
+		if err := s.node.ReadIndex(ctx); err != nil {
+			return err
+		}
+		if s.currentTerm() != t {
+			return ozerr.New(ozerr.NotLeader, "leadership changed")
+		}
 		return s.member.Outdated(hb, t.began)
 	default:
 		t.met.Store(hb.Node.Id, nil)

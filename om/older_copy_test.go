@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -186,4 +188,35 @@ func TestDatanodeWithANewID(t *testing.T) {
 	if response, err := s.Heartbeat(testContext(t), renamed.beat); err != nil || !response.Leader {
 		t.Errorf("the heartbeat under the new id: %v, %v", response, err)
 	}
+}
+
+// A leader has been replaced and does not know it yet. The first heartbeat that it gets from a datanode then reports
+// the changes of its successor. That must not end it, as it would an om with an older copy of its directory.
+func TestReplacedLeaderIsNotOutdated(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.form()
+		g.stop("om1", "om2", "om3")
+		g.start("om1", "om2", "om3")
+		late := g.beat
+		g.beat = &dnpb.Heartbeat{Node: &commonpb.Node{Id: "dn2", Host: "dn2", Address: "dn2:9859"}}
+		g.createVolume("later")
+		for id, s := range g.servers {
+			if s.currentTerm() == nil {
+				continue
+			}
+			g.net.Unplug(id)
+			late.Acknowledged = s.node.LastIndex() + 10
+			if _, err := s.Heartbeat(testContext(t), late); !errors.Is(err, ozerr.NotLeader) {
+				t.Errorf("the heartbeat: %v", err)
+			}
+			select {
+			case err := <-s.Failed():
+				t.Errorf("%s has ended: %v", id, err)
+			default:
+			}
+			return
+		}
+		t.Fatal("no om leads")
+	})
 }
