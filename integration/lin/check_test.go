@@ -167,6 +167,25 @@ func TestUnknownCopies(t *testing.T) {
 	}
 }
 
+// TestUnknownCopyRepeatsContent: a copy without a response brings back content that the key has had before. That is
+// possible only if the source still had it.
+func TestUnknownCopyRepeatsContent(t *testing.T) {
+	for replacedAt, ok := range map[int64]bool{3: false, 30: true} {
+		h := NewHistory()
+		for _, o := range []Op{put("a", 1, 2), put("b", replacedAt, replacedAt+1)} {
+			o.Key = "source"
+			h.Add(o)
+		}
+		h.Add(put("a", 1, 2)) // an earlier copy
+		h.Add(put("x", 5, 6))
+		h.Add(Op{Kind: Put, Key: "k", Source: "source", Outcome: Unknown, Call: 10})
+		h.Add(get("a", 20, 21))
+		if found := h.Check(); ok != (len(found) == 0) {
+			t.Errorf("the source was replaced at %d: %v", replacedAt, found)
+		}
+	}
+}
+
 // TestListings checks that a listing has every key that always exists, once and in order, and no key
 // that never exists. Keys that change meanwhile may be missing.
 func TestListings(t *testing.T) {

@@ -159,8 +159,8 @@ func byKey(ops []Op) (keys, buckets map[string][]Op) {
 }
 
 // resolveCopies finds the content of copies without a response. It is content that the key had, that no
-// other request wrote to it, and that the source had; or content that was not observed. One copy can
-// thus become several writes. This can hide a violation, but never reports a false one.
+// other request wrote to it, and that the source had; or content that the key had again while the source may still
+// have had it; or content that was not observed. One copy can thus become several writes, which can hide a violation.
 func resolveCopies(ops []Op, keys map[string][]Op) []Op {
 	written := map[string]bool{}
 	for _, o := range ops {
@@ -176,7 +176,13 @@ func resolveCopies(ops []Op, keys map[string][]Op) []Op {
 		}
 		candidates := map[string]bool{fmt.Sprintf("unseen %d", i): true}
 		for _, r := range ops {
-			if r.Kind == Get && r.Outcome == Done && !written[r.Value] && anyOp(keys[o.Source], func(s Op) bool { return s.Value == r.Value }) {
+			if r.Kind != Get || r.Outcome != Done || candidates[r.Value] || r.Return < o.Call {
+				continue
+			}
+			source := keys[o.Source]
+			if anyOp(source, func(s Op) bool {
+				return s.Value == r.Value && (!written[r.Value] || !replacedBefore(source, s, o.Call))
+			}) {
 				candidates[r.Value] = true
 			}
 		}
@@ -185,6 +191,13 @@ func resolveCopies(ops []Op, keys map[string][]Op) []Op {
 		}
 	}
 	return out
+}
+
+// replacedBefore reports whether the content that s has written or read was certainly replaced before the moment.
+func replacedBefore(ops []Op, s Op, moment int64) bool {
+	return anyOp(ops, func(w Op) bool {
+		return (w.Kind == Put || w.Kind == Delete) && w.Outcome == Done && w.Call > s.Return && w.Return < moment
+	})
 }
 
 // checkKey returns what is wrong with the history of one key or one bucket, or "".
