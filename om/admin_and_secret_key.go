@@ -17,7 +17,8 @@ import (
 // secretKeyName is the name of the file with the secret key, which encrypts S3 secrets, in the metadata directory.
 const secretKeyName = "secret.key"
 
-// newKeyFiles holds the paths of the key files that this process has created, "" if they existed.
+// newKeyFiles holds the paths of the key files that this process has created, and that may stand in for lost ones.
+// A path is "" otherwise.
 type newKeyFiles struct{ admin, secret string }
 
 // openKeyFiles reads or creates the admin key and the secret key of secure mode.
@@ -28,6 +29,10 @@ func (s *Server) openKeyFiles() error {
 	var err error
 	if s.admin, s.newKeyFiles.admin, err = s.readKeyFile(s.cfg.AdminKeyFile, adminkey.FileName); err != nil {
 		return fmt.Errorf("om: admin key: %w", err)
+	}
+	if len(s.cfg.Peers) > 1 {
+		// Peers connect only with the admin key of the cluster, so an election proves that the key is right.
+		s.newKeyFiles.admin = ""
 	}
 	if s.secret, err = s.secretKey(); err != nil {
 		return fmt.Errorf("om: secret key: %w", err)

@@ -136,6 +136,18 @@ func (g *group) until(what string, f func() bool) {
 	}
 }
 
+// lead makes an om the leader.
+func (g *group) lead(id string) {
+	g.t.Helper()
+	g.until(id+" leads", func() bool {
+		if _, leads := g.servers[id].node.Leading(); leads {
+			return true
+		}
+		_, _ = g.ask(ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: id})) // or in the next round
+		return false
+	})
+}
+
 // ask repeats a request until an om answers it.
 func (g *group) ask(req *ompb.Request) (resp *ompb.Response, err error) {
 	g.t.Helper()

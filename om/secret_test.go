@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -214,4 +215,29 @@ func TestAdminKeyOnTheRPC(t *testing.T) {
 		closeServer(t, s)
 		cfg.AdminKeyFile = filepath.Join(dir, "admin.key")
 	}
+}
+
+// An om that has created the keys of its group keeps them when it leads after another om has.
+func TestCreatorOfTheKeysLeadsLater(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g, dir := newGroup(t), t.TempDir()
+		admin, secret := filepath.Join(dir, "admin.key"), filepath.Join(dir, "secret.key")
+		for id := range g.configs {
+			g.configure(id, func(c *Config) { c.Secure, c.AdminKeyFile, c.SecretKeyFile = true, admin, secret })
+		}
+		g.configure("om1", func(c *Config) { // so that another om wins the first election
+			c.Raft.HeartbeatTimeout, c.Raft.ElectionTimeout = 4*c.Raft.HeartbeatTimeout, 4*c.Raft.ElectionTimeout
+		})
+		g.form() // om1 starts first, and creates the files
+		if g.servers["om1"].current.Load() != nil {
+			t.Fatal("om1 has led already")
+		}
+		g.lead("om1")
+		g.createVolume("late")
+		for _, file := range []string{admin, secret} {
+			if _, err := os.Stat(file); err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
