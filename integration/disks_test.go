@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestSeveralDisks runs a store with one folder on each of four disks. It must work without any one of them, also
@@ -107,75 +106,6 @@ func waitWhole(t *testing.T, om string) {
 		return strings.Count(disks, " ok\n") == 4 && strings.Count(disks, " yes ") >= 3 &&
 			strings.Count(datanodes, "Datanode:") == 4 && !strings.Contains(datanodes, "DEAD")
 	})
-}
-
-// TestOldStoresOnDisks converts the folders of earlier releases, also with a start that is killed at each step, and
-// without a disk.
-func TestOldStoresOnDisks(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		disks, now int
-		killedAt   []string // files whose appearance on any disk ends a start
-		lost       string
-	}{
-		{1, 4, []string{"journal"}, ""},
-		{4, 4, []string{"journal", "label", "tables-*"}, ""},
-		{6, 6, []string{"label"}, "disk2"},
-	} {
-		t.Run(fmt.Sprint(c.disks), func(t *testing.T) {
-			dir := t.TempDir()
-			want := unpackGolden(t, fmt.Sprintf("%s/disks/652a32a9-%d.tar.gz", goldenDir, c.disks), dir)
-			folders := fmt.Sprintf("%s/disk{1...%d}", dir, c.now)
-			if c.lost != "" {
-				check(t, os.RemoveAll(filepath.Join(dir, c.lost)))
-			}
-			for _, name := range c.killedAt {
-				killWhenFileAppears(t, folders, dir+"/disk?/"+name)
-			}
-			for round := range 2 {
-				store := startLocal(t, folders)
-				s3 := &plainS3{endpoint: store.endpoint, http: &http.Client{Timeout: requestTimeout}}
-				want.check(t, s3)
-				name, body := fmt.Sprint("/", goldenBucket, "/new", round), []byte("written by a later release")
-				mustPut(t, s3, name, body)
-				want.Objects[name] = digest(body)
-				check(t, store.interrupt())
-			}
-			if left, _ := filepath.Glob(dir + "/disk?/om/log"); len(left) > 0 {
-				t.Errorf("%v are still there", left)
-			}
-		})
-	}
-}
-
-func killWhenFileAppears(t *testing.T, folders, pattern string) {
-	t.Helper()
-	cmd := exec.Command(filepath.Join(programs(t), "ozone"), "local", "run", "--data-dir", folders,
-		"--s3g-port", "0", "--om-port", "0")
-	check(t, cmd.Start())
-	var found []string
-	for end := time.Now().Add(readyTimeout); len(found) == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
-		found, _ = filepath.Glob(pattern)
-	}
-	check(t, cmd.Process.Kill())
-	if _ = cmd.Wait(); len(found) == 0 {
-		t.Fatalf("there is no %s", pattern)
-	}
-}
-
-// TestMakeGoldenDisks writes the folders of killed stores for TestOldStoresOnDisks: see goldenMake.
-func TestMakeGoldenDisks(t *testing.T) {
-	if *goldenMake == "" {
-		t.Skip("no -golden.make")
-	}
-	for _, n := range []int{1, 4, 6} {
-		dir := t.TempDir()
-		store := startLocal(t, strings.Replace(fmt.Sprintf("%s/disk{1...%d}", dir, n), "{1...1}", "1", 1))
-		g := makeGolden(t, &plainS3{endpoint: store.endpoint, http: &http.Client{Timeout: requestTimeout}})
-		store.kill()
-		time.Sleep(3 * time.Second) // until its oms have ended
-		packGolden(t, fmt.Sprintf("%s/disks/%s-%d.tar.gz", goldenDir, *goldenMake, n), dir, g, ".")
-	}
 }
 
 // A datanode starts before its disk is mounted, and the disk appears over its folder. What the datanode would write

@@ -159,7 +159,7 @@ func (s *Server) nameCluster(ctx context.Context) error {
 	if id, err := s.member.ClusterID(); err != nil || id != "" {
 		return err
 	}
-	op := &ompb.InitCluster{ClusterId: "CID-" + uuid.NewString(), FeatureLevel: ompb.FeatureLevel}
+	op := &ompb.InitCluster{ClusterId: "CID-" + uuid.NewString(), FeatureLevel: s.cfg.Raft.Release.Level()}
 	if _, err := s.node.Change(ctx, ompb.New(op)); err != nil {
 		return fmt.Errorf("name the cluster: %w", err)
 	}

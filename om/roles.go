@@ -15,7 +15,8 @@ func (s *Server) roles(ctx context.Context) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := &ompb.RoleList{ClusterId: id, FeatureLevel: s.node.FeatureLevel(), SupportedLevel: ompb.FeatureLevel}
+	list := &ompb.RoleList{ClusterId: id, FeatureLevel: s.node.FeatureLevel(),
+		SupportedLevel: s.cfg.Raft.Release.Level()}
 	if why := s.member.Outage(); why != nil {
 		list.Outage = why.Error()
 	}

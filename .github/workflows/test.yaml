@@ -12,7 +12,6 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
-        with: {fetch-depth: 0} # one test needs the previous release
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true} # the newest patch release
       # The tests call Compose by its older name.

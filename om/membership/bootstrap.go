@@ -146,8 +146,8 @@ func (m *Member) askToJoin(leader string) error {
 	defer cancel()
 	own := m.self()
 	resp, err := m.ask(ctx, leader, ompb.New(&ompb.JoinGroup{
-		Id: own.ID, RaftAddress: own.RaftAddress, RpcAddress: own.RPCAddress, FeatureLevel: ompb.FeatureLevel,
-		ClusterId: m.identity().Cluster}))
+		Id: own.ID, RaftAddress: own.RaftAddress, RpcAddress: own.RPCAddress,
+		FeatureLevel: m.supportedLevel(), ClusterId: m.identity().Cluster}))
 	if err == nil {
 		err = raftnode.NoteIdentity(m.cfg.Dir, identityOf(resp.GetGroup()))
 	}

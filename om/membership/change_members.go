@@ -53,7 +53,7 @@ func (m *Member) Info() (*ompb.Response, error) {
 		return nil, err
 	}
 	recovery := m.node.Identity().Recovery
-	info := &ompb.GroupInfo{Process: m.process, Recovery: recovery, FeatureLevel: ompb.FeatureLevel, Id: m.cfg.ID,
+	info := &ompb.GroupInfo{Process: m.process, Recovery: recovery, FeatureLevel: m.supportedLevel(), Id: m.cfg.ID,
 		ClusterId: id, Fresh: g.Fresh && id == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
 		SecretKey:    m.cfg.SecretKey,
 		Acknowledged: m.progress.fromDatanodes()}

@@ -7,6 +7,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// supportedLevel returns the highest feature level that this om supports.
+func (m *Member) supportedLevel() uint32 { return m.cfg.Raft.Release.Level() }
+
 // finalize raises the feature level to that of this version. Every member must support it, so
 // all of them must answer.
 func (m *Member) finalize(ctx context.Context) error {
@@ -20,7 +23,7 @@ func (m *Member) finalize(ctx context.Context) error {
 		case r.ID == m.cfg.ID:
 		case !asked || a.err != nil:
 			return ozerr.New(ozerr.Unavailable, "%s does not answer, so its version is unknown", r.ID)
-		case a.info.FeatureLevel < ompb.FeatureLevel:
+		case a.info.FeatureLevel < m.supportedLevel():
 			return ozerr.New(ozerr.InvalidArgument, "%s runs an older version: upgrade it first", r.ID)
 		}
 	}
@@ -30,17 +33,17 @@ func (m *Member) finalize(ctx context.Context) error {
 // RaiseAlone raises the feature level if this om is the only one, because there is no other
 // version to wait for.
 func (m *Member) RaiseAlone(ctx context.Context) error {
-	if m.peers != nil || m.node.FeatureLevel() >= ompb.FeatureLevel {
+	if m.peers != nil || m.node.FeatureLevel() >= m.supportedLevel() {
 		return nil
 	}
 	return m.raise(ctx)
 }
 
 func (m *Member) raise(ctx context.Context) error {
-	op := &ompb.SetFeatureLevel{Level: ompb.FeatureLevel}
+	op := &ompb.SetFeatureLevel{Level: m.supportedLevel()}
 	_, err := m.node.Change(ctx, ompb.New(op))
 	if err == nil {
-		m.log.Info().Uint32("level", ompb.FeatureLevel).
+		m.log.Info().Uint32("level", m.supportedLevel()).
 			Msg("raised the feature level: older versions of om can no longer be used")
 	}
 	return err

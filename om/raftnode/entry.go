@@ -60,12 +60,12 @@ func appendInt(b []byte, field protowire.Number, v int64) []byte {
 }
 
 // splitEntry returns the feature level of an entry and its marshalled requests.
-func splitEntry(b []byte) (level uint32, bodies [][]byte, err error) {
+func splitEntry(release ompb.Release, b []byte) (level uint32, bodies [][]byte, err error) {
 	if len(b) == 0 || b[0] < entryVersion {
 		return 0, nil, fmt.Errorf("%w: unknown version", errEntry)
 	}
 	level = uint32(b[0] - entryVersion)
-	if err := checkLevel(level); err != nil {
+	if err := checkLevel(release, level); err != nil {
 		return 0, nil, err
 	}
 	count, b, err := uvarint(b[1:])
@@ -94,15 +94,15 @@ func splitEntry(b []byte) (level uint32, bodies [][]byte, err error) {
 
 // decodeRequests returns requests of an entry, without fields that need a higher feature level:
 // oms of an older release ignore them.
-func decodeRequests(level uint32, bodies [][]byte) ([]*ompb.Request, error) {
+func decodeRequests(release ompb.Release, level uint32, bodies [][]byte) ([]*ompb.Request, error) {
 	reqs := make([]*ompb.Request, len(bodies))
 	for i, body := range bodies {
 		reqs[i] = new(ompb.Request)
 		if err := proto.Unmarshal(body, reqs[i]); err != nil {
 			return nil, fmt.Errorf("%w: %w", errEntry, err)
 		}
-		if level < ompb.FeatureLevel {
-			ompb.ClearAbove(reqs[i].ProtoReflect(), level)
+		if level < release.Level() {
+			release.ClearAbove(reqs[i].ProtoReflect(), level)
 		}
 	}
 	return reqs, nil
@@ -111,11 +111,11 @@ func decodeRequests(level uint32, bodies [][]byte) ([]*ompb.Request, error) {
 // errTooOld means that a newer version of om has written the state. It is not damaged.
 var errTooOld = errors.New("this version of om is too old for its metadata")
 
-// checkLevel returns errTooOld if this version does not support the feature level.
-func checkLevel(level uint32) error {
-	if level > ompb.FeatureLevel {
+// checkLevel returns errTooOld if the release does not support the feature level.
+func checkLevel(release ompb.Release, level uint32) error {
+	if level > release.Level() {
 		return fmt.Errorf("%w: they have feature level %d, and it supports %d; install the newer version again",
-			errTooOld, level, ompb.FeatureLevel)
+			errTooOld, level, release.Level())
 	}
 	return nil
 }

@@ -32,9 +32,10 @@ const maxTxnBytes = 2 << 20
 // one goroutine. Storage errors panic: raft accepts no error here, and an om that skips
 // an entry would differ from the others.
 type fsm struct {
-	dir   string
-	opts  table.Options
-	snaps *snapshots
+	dir     string
+	opts    table.Options
+	snaps   *snapshots
+	release ompb.Release
 
 	changed  func([]*ompb.EventInfo) // Config.Changed
 	advanced func()                  // called after each change of the table
@@ -52,13 +53,13 @@ type fsm struct {
 	cluster  atomic.Value  // string: id of the cluster, see Node.Identity
 }
 
-func openFSM(dir string, opts table.Options) (*fsm, error) {
+func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error) {
 	db, err := table.Open(dir, opts)
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
 	opts.VerifyLaterAbove = 0 // for received snapshots: the scrub completes only this Open
-	f := &fsm{dir: dir, opts: opts, db: db, advanced: func() {}}
+	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}}
 	return f, f.loaded()
 }
 
@@ -76,7 +77,7 @@ func (f *fsm) loaded() error {
 	f.recovered(state.Recovery(tx))
 	index, _ := f.db.Applied()
 	f.applied.set(index)
-	return checkLevel(f.level.Load())
+	return checkLevel(f.release, f.level.Load())
 }
 
 // position returns index and term of the newest entry in the table.
@@ -156,7 +157,7 @@ func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) []*ompb.Response {
 		return nil
 	}
 	var out []*ompb.Response
-	err := eachRequest(tx, l.Data, func(req *ompb.Request) {
+	err := eachRequest(tx, f.release, l.Data, func(req *ompb.Request) {
 		out = append(out, state.Apply(tx, l.Index, req))
 		f.recovered(req.GetResumeFromCopy().GetId())
 		f.lastTime.Store(req.TimeNs)

@@ -124,7 +124,7 @@ func (n *Node) openJournal() (m storedState, err error) {
 // openCache opens the table. If that is older than the base, it is built from the base.
 func (n *Node) openCache(base uint64) (err error) {
 	dir, opts := filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions()
-	if n.fsm, err = openFSM(dir, opts); err != nil || n.fsm.applied.get() >= base {
+	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil || n.fsm.applied.get() >= base {
 		return err
 	}
 	err, n.fsm = n.fsm.close(), nil
@@ -134,7 +134,7 @@ func (n *Node) openCache(base uint64) (err error) {
 	if _, _, err := table.Import(dir, &baseReader{journal: n.cfg.Journal}, opts); err != nil {
 		return err
 	}
-	n.fsm, err = openFSM(dir, opts)
+	n.fsm, err = openFSM(dir, opts, n.cfg.Release)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -17,39 +18,47 @@ func setLevel(level uint32) *ompb.Request {
 	return &ompb.Request{Op: &ompb.Request_SetFeatureLevel{SetFeatureLevel: &ompb.SetFeatureLevel{Level: level}}}
 }
 
+// nextRelease plays a release that has added a request and a field.
+func nextRelease() ompb.Release {
+	return ompb.Release{NextFields: []protoreflect.FullName{"ozone.om.Request.change_iam", "ozone.om.CommitKey.key"}}
+}
+
 // A request that an om of an older release would not understand is refused until the feature
 // level is raised.
 func TestNewRequestsNeedTheFeatureLevel(t *testing.T) {
-	n := openOne(t, oneConfig(t, t.TempDir()))
+	cfg := oneConfig(t, t.TempDir())
+	cfg.Release = nextRelease()
+	n := openOne(t, cfg)
 	defer closeNode(t, n)
+	mustPropose(t, n, setLevel(ompb.FeatureLevel))
 	change := &ompb.Request{User: "u", Op: &ompb.Request_ChangeIam{ChangeIam: &ompb.ChangeIAM{}}}
 	if _, err := n.Propose(testContext(t), change); !errors.Is(err, ozerr.NotSupported) {
-		t.Errorf("at level 0: %v", err)
+		t.Errorf("a new request at the old level: %v", err)
 	}
-	informed := &ompb.Request{User: "u", Actor: "bob", ClientAddress: "192.0.2.1", UserAgent: "curl", Op: &ompb.Request_DeleteKeys{DeleteKeys: &ompb.DeleteKeys{}}}
-	if _, err := n.Propose(testContext(t), informed); err != nil {
-		t.Errorf("with the address of the client, at level 0: %v", err)
+	if _, err := n.Propose(testContext(t), ompb.New(&ompb.DeleteKeys{})); err != nil {
+		t.Errorf("an old request at the old level: %v", err)
 	}
-	mustPropose(t, n, setLevel(ompb.FeatureLevel))
+	mustPropose(t, n, setLevel(ompb.FeatureLevel+1))
 	if _, err := n.Propose(testContext(t), change); err != nil {
-		t.Errorf("at level %d: %v", ompb.FeatureLevel, err)
+		t.Errorf("a new request at the new level: %v", err)
 	}
 }
 
 // An entry of an older leader can have fields that the leader has only passed on. Older oms ignore
 // them, so newer ones must too.
 func TestEntryOfAnOlderLeader(t *testing.T) {
-	body, err := proto.Marshal(&ompb.Request{EarliestNs: 3, Op: &ompb.Request_CommitKey{CommitKey: &ompb.CommitKey{Key: "k", ModifiedNs: 7}}})
+	body, err := proto.Marshal(ompb.New(&ompb.CommitKey{Key: "new field"}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for level, want := range []int64{0, 7} {
-		reqs, err := decodeEntry(appendRequest(newEntry(uint32(level), 1, 0), body, stamp{time: 5, earliest: 4}, nil))
-		if err != nil || len(reqs) != 1 {
-			t.Fatal(reqs, err)
+	for level, want := range map[uint32]string{ompb.FeatureLevel: "", ompb.FeatureLevel + 1: "new field"} {
+		got, bodies, err := splitEntry(nextRelease(), appendRequest(newEntry(level, 1, 0), body, stamp{time: 5}, nil))
+		if err != nil {
+			t.Fatal(err)
 		}
-		if k := reqs[0].GetCommitKey(); k.Key != "k" || k.ModifiedNs != want || reqs[0].TimeNs != 5 || (reqs[0].EarliestNs == 4) != (level == 1) {
-			t.Errorf("level %d: %v", level, reqs[0])
+		reqs, err := decodeRequests(nextRelease(), got, bodies)
+		if err != nil || len(reqs) != 1 || reqs[0].GetCommitKey().GetKey() != want || reqs[0].TimeNs != 5 {
+			t.Errorf("level %d: %v, %v", level, reqs, err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // A backup is an export of the table, which may be followed by changes: pieces of the log, each a length as uvarint and
@@ -90,7 +91,7 @@ func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
 	if _, err := in.Peek(1); err == io.EOF {
 		return index, term, nil
 	}
-	f, err := openFSM(dir, table.Options{})
+	f, err := openFSM(dir, table.Options{}, ompb.Release{})
 	if f == nil {
 		return 0, 0, err
 	}

@@ -234,9 +234,9 @@ func TestCutLogIsReadAfterRestart(t *testing.T) {
 
 // decodeEntry returns all requests of an entry.
 func decodeEntry(b []byte) ([]*ompb.Request, error) {
-	level, bodies, err := splitEntry(b)
+	level, bodies, err := splitEntry(ompb.Release{}, b)
 	if err != nil {
 		return nil, err
 	}
-	return decodeRequests(level, bodies)
+	return decodeRequests(ompb.Release{}, level, bodies)
 }

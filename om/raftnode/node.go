@@ -106,6 +106,7 @@ func Open(cfg Config) (*Node, error) {
 	n.proposer = &proposer{
 		workers: workers, apply: n.raft.Apply, last: n.fsm.lastTime.Load, level: &n.fsm.level, now: cfg.Clock,
 		queue: make(chan *proposal, cfg.MaxQueued), maxBytes: cfg.MaxQueuedBytes, stop: make(chan struct{}),
+		release: cfg.Release,
 	}
 	n.proposer.start()
 	n.wg.Go(n.leadershipLoop)
@@ -204,7 +205,7 @@ func (n *Node) tryStores() (m storedState, err error) {
 		return m, damage(err)
 	}
 	err = recoverFaults(func() (err error) {
-		n.fsm, err = openFSM(filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions())
+		n.fsm, err = openFSM(filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions(), n.cfg.Release)
 		return err
 	})
 	if err != nil {

@@ -18,16 +18,16 @@ const usualReads, usualWrites = 3, 5
 // eachRequest calls apply with the requests of an entry, in their order and on the caller's goroutine. While it applies
 // the first ones, other goroutines decode the rest and read their rows. A small entry starts no goroutine. After an
 // error, tx must not be committed.
-func eachRequest(tx *table.Txn, entry []byte, apply func(*ompb.Request)) error {
-	level, bodies, err := splitEntry(entry)
+func eachRequest(tx *table.Txn, release ompb.Release, entry []byte, apply func(*ompb.Request)) error {
+	level, bodies, err := splitEntry(release, entry)
 	if err != nil {
 		return err
 	}
 	tx.Expect(usualReads*len(bodies), usualWrites*len(bodies))
 	first := min(len(bodies), aheadRequests)
-	groups := []decoding{func() ([]*ompb.Request, error) { return decodeRequests(level, bodies[:first]) }}
+	groups := []decoding{func() ([]*ompb.Request, error) { return decodeRequests(release, level, bodies[:first]) }}
 	for group := range slices.Chunk(bodies[first:], aheadRequests) {
-		wait := readAhead(tx, level, group)
+		wait := readAhead(tx, release, level, group)
 		defer func() { _, _ = wait() }() // after an error or a panic, too, no goroutine may outlive tx
 		groups = append(groups, wait)
 	}
@@ -48,12 +48,12 @@ type decoding func() ([]*ompb.Request, error)
 
 // readAhead decodes requests and reads their rows on another goroutine, for which the result waits. A panic there, such
 // as badger's at a damaged file, becomes an error: a replay at the start must be able to report it.
-func readAhead(tx *table.Txn, level uint32, bodies [][]byte) decoding {
+func readAhead(tx *table.Txn, release ompb.Release, level uint32, bodies [][]byte) decoding {
 	var reqs []*ompb.Request
 	var err error
 	wait := tx.ReadAhead(func(view *table.Txn) {
 		err = recoverFaults(func() (err error) {
-			reqs, err = decodeRequests(level, bodies)
+			reqs, err = decodeRequests(release, level, bodies)
 			for _, req := range reqs {
 				state.ReadAhead(view, req)
 			}

@@ -74,7 +74,7 @@ func TestReadAheadChangesNothing(t *testing.T) {
 	for index := uint64(1); index <= 30; index++ {
 		entry := entryOf(t, int(index), reqs)
 		want, _ := decodeEntry(entry) // eachRequest has the same error
-		err := eachRequest(a, entry, func(req *ompb.Request) {
+		err := eachRequest(a, ompb.Release{}, entry, func(req *ompb.Request) {
 			got, want1 := state.Apply(a, index, req), state.Apply(p, index, want[0])
 			if want = want[1:]; !proto.Equal(got, want1) {
 				t.Fatalf("entry %d: %v, want %v", index, got, want1)
@@ -116,7 +116,7 @@ func TestMalformedRequestThatIsDecodedAhead(t *testing.T) {
 		entry = appendRequest(entry, body, stamp{}, nil)
 	}
 	applied := 0
-	if err := eachRequest(tx, entry, func(*ompb.Request) { applied++ }); !errors.Is(err, errEntry) || applied > 2*aheadRequests {
+	if err := eachRequest(tx, ompb.Release{}, entry, func(*ompb.Request) { applied++ }); !errors.Is(err, errEntry) || applied > 2*aheadRequests {
 		t.Errorf("after %d requests: %v", applied, err)
 	}
 }

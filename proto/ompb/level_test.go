@@ -1,63 +1,105 @@
 package ompb
 
 import (
+	"flag"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// TestLevels: level0.txt lists the fields of logged requests before there were feature levels.
-// Every later one must declare its level, or an om of the previous release would ignore it and
-// compute another state. Never add lines to that file.
+var update = flag.Bool("update", false, "write "+firstRelease+"; allowed only until the first release")
+
+// firstRelease lists the fields of logged requests that need no feature level.
+const firstRelease = "testdata/first_release.txt"
+
+// TestLevels: a field of a logged request that the first release lacks must declare its level, or an om of the
+// previous release would ignore the field and compute another state.
 func TestLevels(t *testing.T) {
-	list, err := os.ReadFile("testdata/level0.txt")
+	levels := map[string]uint32{}
+	collectLevels((&Request{}).ProtoReflect().Descriptor(), levels)
+	var undeclared []string
+	for name, level := range levels {
+		if level > FeatureLevel {
+			t.Errorf("%s needs level %d, but FeatureLevel is %d", name, level, FeatureLevel)
+		}
+		if level == 0 {
+			undeclared = append(undeclared, name)
+		}
+	}
+	if len(undeclared) < 100 {
+		t.Fatalf("only %d fields were found", len(undeclared))
+	}
+	slices.Sort(undeclared)
+	if *update {
+		if err := os.WriteFile(firstRelease, []byte(strings.Join(undeclared, "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	list, err := os.ReadFile(firstRelease)
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := append(strings.Fields(string(list)),
-		// These raise the level, or begin a group in which there is no older om.
-		"ozone.om.Request.set_feature_level", "ozone.om.Request.resume_from_copy", "ozone.om.InitCluster.feature_level",
-		"ozone.om.SetFeatureLevel.level", "ozone.om.ResumeFromCopy.id")
-	seen := map[protoreflect.FullName]bool{}
-	var check func(protoreflect.MessageDescriptor)
-	check = func(m protoreflect.MessageDescriptor) {
-		if seen[m.FullName()] {
-			return
-		}
-		seen[m.FullName()] = true
-		for i := range m.Fields().Len() {
-			field := m.Fields().Get(i)
-			if op := operationOf(field); op.GetKind() != Operation_UNKNOWN && !op.Logged() {
-				continue
-			}
-			name := string(field.FullName())
-			switch level := levelOf(field); {
-			case level > FeatureLevel:
-				t.Errorf("%s needs level %d, but FeatureLevel is %d", name, level, FeatureLevel)
-			case level == 0 && !slices.Contains(old, name):
-				t.Errorf("%s is new and declares no (level)", name)
-			case field.Message() != nil && level == 0:
-				check(field.Message())
-			}
+	released := strings.Fields(string(list))
+	for _, name := range undeclared {
+		if !slices.Contains(released, name) {
+			t.Errorf("%s is new and declares no (level); until the first release, run this test with -update", name)
 		}
 	}
-	check((&Request{}).ProtoReflect().Descriptor())
-	if len(seen) < 30 {
-		t.Errorf("only %d messages were checked", len(seen))
+}
+
+// collectLevels adds the levels of the logged fields of m, and of the messages in those that declare no level.
+func collectLevels(m protoreflect.MessageDescriptor, levels map[string]uint32) {
+	for i := range m.Fields().Len() {
+		field := m.Fields().Get(i)
+		name := string(field.FullName())
+		_, seen := levels[name]
+		if op := operationOf(field); seen || op.GetKind() != Operation_UNKNOWN && !op.Logged() {
+			continue
+		}
+		levels[name] = Release{}.levelOf(field)
+		if field.Message() != nil && levels[name] == 0 {
+			collectLevels(field.Message(), levels)
+		}
 	}
 }
 
 func TestClearAbove(t *testing.T) {
-	req := &Request{TimeNs: 5, EarliestNs: 4, Op: &Request_DeleteKeys{DeleteKeys: &DeleteKeys{
-		Keys: []*KeyToDelete{{Key: "a"}, {Key: "b", ModifiedNs: 7}}}}}
-	if name := ClearAbove(req.ProtoReflect(), FeatureLevel); name != "" || req.EarliestNs != 4 {
-		t.Errorf("at the highest level it removes %s", name)
+	next := Release{NextFields: []protoreflect.FullName{"ozone.om.KeyToDelete.version_id"}}
+	request := func(version string) *Request {
+		return New(&DeleteKeys{Keys: []*KeyToDelete{{Key: "a"}, {Key: "b", VersionId: version}}})
 	}
-	name := ClearAbove(req.ProtoReflect(), 0)
-	if keys := req.GetDeleteKeys().GetKeys(); name == "" || req.TimeNs != 5 || req.EarliestNs != 0 || len(keys) != 2 || keys[1].ModifiedNs != 0 || keys[1].Key != "b" {
-		t.Errorf("at level 0 %q and others are removed, and %v is left", name, req)
+	req := request("v")
+	if name := next.ClearAbove(req.ProtoReflect(), next.Level()); name != "" || !proto.Equal(req, request("v")) {
+		t.Errorf("at the highest level %q is removed, and %v is left", name, req)
+	}
+	if name := next.ClearAbove(req.ProtoReflect(), FeatureLevel); name != "version_id" || !proto.Equal(req, request("")) {
+		t.Errorf("at the level before, %q is removed, and %v is left", name, req)
+	}
+}
+
+// No field has the option (level) yet, so this test declares one.
+func TestLevelOption(t *testing.T) {
+	options := &descriptorpb.FieldOptions{}
+	proto.SetExtension(options, E_Level, uint32(2))
+	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{Name: proto.String("test.proto"),
+		MessageType: []*descriptorpb.DescriptorProto{{Name: proto.String("M"),
+			Field: []*descriptorpb.FieldDescriptorProto{{Name: proto.String("added"), Number: proto.Int32(1),
+				Type: descriptorpb.FieldDescriptorProto_TYPE_BOOL.Enum(), Options: options}}}}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for level, want := range map[uint32]protoreflect.Name{1: "added", 2: ""} {
+		m := dynamicpb.NewMessage(file.Messages().Get(0))
+		m.Set(m.Descriptor().Fields().Get(0), protoreflect.ValueOfBool(true))
+		if got := (Release{}).ClearAbove(m, level); got != want {
+			t.Errorf("at level %d, %q is removed, want %q", level, got, want)
+		}
 	}
 }

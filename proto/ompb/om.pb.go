@@ -364,13 +364,12 @@ type Request struct {
 	// are compared with the earliest time, and new periods begin at the latest. 0: time_ns.
 	EarliestNs int64 `protobuf:"varint,100,opt,name=earliest_ns,json=earliestNs,proto3" json:"earliest_ns,omitempty"`
 	LatestNs   int64 `protobuf:"varint,101,opt,name=latest_ns,json=latestNs,proto3" json:"latest_ns,omitempty"`
-	// Of the S3 client, for events. Gateways always send them, and om removes them at a lower feature
-	// level.
+	// Of the S3 client, for events.
 	ClientAddress string `protobuf:"bytes,102,opt,name=client_address,json=clientAddress,proto3" json:"client_address,omitempty"` // without a port; "": unknown
 	UserAgent     string `protobuf:"bytes,103,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"`
-	// The user or role of IAM that acts for `user`, for the history of buckets; "": user. om removes it too.
+	// The user or role of IAM that acts for `user`, for the history of buckets; "": user.
 	Actor string `protobuf:"bytes,240,opt,name=actor,proto3" json:"actor,omitempty"`
-	// The change was copied from another store, so it is not replicated. om removes it too.
+	// The change was copied from another store, so it is not replicated.
 	Replica    bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
 	Replicated bool `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"` // that was by replication, and not by an import
 	// Types that are valid to be assigned to Op:
@@ -18758,8 +18757,8 @@ var (
 	// optional ozone.om.Operation operation = 50000;
 	E_Operation = &file_ompb_om_proto_extTypes[0]
 	// The feature level that a field of a logged request needs. While oms of an older release
-	// may be in the group, requests with the field are refused. Every new field and every new
-	// logged request declares FeatureLevel of level.go, which increases with each release.
+	// may be in the group, requests with the field are refused. A field or a logged request that is
+	// added after the first release declares the level of the release that adds it, see level.go.
 	//
 	// optional uint32 level = 50001;
 	E_Level = &file_ompb_om_proto_extTypes[1]
@@ -18769,7 +18768,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\x98=\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\x96<\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18779,17 +18778,17 @@ const file_ompb_om_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x12\x12\n" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12\x17\n" +
 	"\atime_ns\x18\x06 \x01(\x03R\x06timeNs\x12\x18\n" +
-	"\aentropy\x18\a \x01(\fR\aentropy\x12%\n" +
-	"\vearliest_ns\x18d \x01(\x03B\x04\x88\xb5\x18\x01R\n" +
-	"earliestNs\x12!\n" +
-	"\tlatest_ns\x18e \x01(\x03B\x04\x88\xb5\x18\x01R\blatestNs\x12+\n" +
-	"\x0eclient_address\x18f \x01(\tB\x04\x88\xb5\x18\x01R\rclientAddress\x12#\n" +
+	"\aentropy\x18\a \x01(\fR\aentropy\x12\x1f\n" +
+	"\vearliest_ns\x18d \x01(\x03R\n" +
+	"earliestNs\x12\x1b\n" +
+	"\tlatest_ns\x18e \x01(\x03R\blatestNs\x12%\n" +
+	"\x0eclient_address\x18f \x01(\tR\rclientAddress\x12\x1d\n" +
 	"\n" +
-	"user_agent\x18g \x01(\tB\x04\x88\xb5\x18\x01R\tuserAgent\x12\x1b\n" +
-	"\x05actor\x18\xf0\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x05actor\x12\x1f\n" +
-	"\areplica\x18\xcd\x01 \x01(\bB\x04\x88\xb5\x18\x05R\areplica\x12%\n" +
+	"user_agent\x18g \x01(\tR\tuserAgent\x12\x15\n" +
+	"\x05actor\x18\xf0\x01 \x01(\tR\x05actor\x12\x19\n" +
+	"\areplica\x18\xcd\x01 \x01(\bR\areplica\x12\x1f\n" +
 	"\n" +
-	"replicated\x18\xda\x04 \x01(\bB\x04\x88\xb5\x18\x05R\n" +
+	"replicated\x18\xda\x04 \x01(\bR\n" +
 	"replicated\x12G\n" +
 	"\rcreate_volume\x18\n" +
 	" \x01(\v2\x16.ozone.om.CreateVolumeB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\fcreateVolume\x12E\n" +
@@ -18804,14 +18803,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\flist_buckets\x18\x17 \x01(\v2\x15.ozone.om.ListBucketsB\x06\x82\xb5\x18\x02\b\x01H\x00R\vlistBuckets\x12<\n" +
 	"\n" +
 	"set_bucket\x18\x18 \x01(\v2\x13.ozone.om.SetBucketB\x06\x82\xb5\x18\x02\b\x02H\x00R\tsetBucket\x12U\n" +
-	"\x13get_bucket_document\x18\x19 \x01(\v2\x1b.ozone.om.GetBucketDocumentB\x06\x82\xb5\x18\x02\b\x01H\x00R\x11getBucketDocument\x12M\n" +
-	"\x0echange_targets\x18\xc9\x01 \x01(\v2\x17.ozone.om.ChangeTargetsB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\rchangeTargets\x12C\n" +
+	"\x13get_bucket_document\x18\x19 \x01(\v2\x1b.ozone.om.GetBucketDocumentB\x06\x82\xb5\x18\x02\b\x01H\x00R\x11getBucketDocument\x12I\n" +
+	"\x0echange_targets\x18\xc9\x01 \x01(\v2\x17.ozone.om.ChangeTargetsB\x06\x82\xb5\x18\x02\b\x02H\x00R\rchangeTargets\x12C\n" +
 	"\flist_targets\x18\xca\x01 \x01(\v2\x15.ozone.om.ListTargetsB\x06\x82\xb5\x18\x02\b\x01H\x00R\vlistTargets\x12@\n" +
 	"\vlist_unsent\x18\xcb\x01 \x01(\v2\x14.ozone.om.ListUnsentB\x06\x82\xb5\x18\x02\b\x01H\x00R\n" +
-	"listUnsent\x12J\n" +
-	"\rfinish_unsent\x18\xcc\x01 \x01(\v2\x16.ozone.om.FinishUnsentB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\ffinishUnsent\x12>\n" +
+	"listUnsent\x12F\n" +
+	"\rfinish_unsent\x18\xcc\x01 \x01(\v2\x16.ozone.om.FinishUnsentB\x06\x82\xb5\x18\x02\b\x02H\x00R\ffinishUnsent\x12>\n" +
 	"\n" +
 	"commit_key\x18\x1e \x01(\v2\x13.ozone.om.CommitKeyB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\tcommitKey\x123\n" +
 	"\aget_key\x18\x1f \x01(\v2\x10.ozone.om.GetKeyB\x06\x82\xb5\x18\x02\b\x01H\x00R\x06getKey\x129\n" +
@@ -18865,13 +18862,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"list_users\x18I \x01(\v2\x13.ozone.om.ListUsersB\x06\x82\xb5\x18\x02\b\x01H\x00R\tlistUsers\x12<\n" +
 	"\n" +
 	"get_secret\x18J \x01(\v2\x13.ozone.om.GetSecretB\x06\x82\xb5\x18\x02\b\x04H\x00R\tgetSecret\x124\n" +
-	"\aget_iam\x18\xaa\x01 \x01(\v2\x10.ozone.om.GetIAMB\x06\x82\xb5\x18\x02\b\x01H\x00R\x06getIam\x12C\n" +
+	"\aget_iam\x18\xaa\x01 \x01(\v2\x10.ozone.om.GetIAMB\x06\x82\xb5\x18\x02\b\x01H\x00R\x06getIam\x12?\n" +
 	"\n" +
-	"change_iam\x18\xab\x01 \x01(\v2\x13.ozone.om.ChangeIAMB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x01H\x00R\tchangeIam\x12?\n" +
+	"change_iam\x18\xab\x01 \x01(\v2\x13.ozone.om.ChangeIAMB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\tchangeIam\x12?\n" +
 	"\vreserve_ids\x18P \x01(\v2\x14.ozone.om.ReserveIDsB\x06\x82\xb5\x18\x02\b\x03H\x00R\n" +
-	"reserveIds\x12;\n" +
-	"\bskip_ids\x18\xbc\x01 \x01(\v2\x11.ozone.om.SkipIDsB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\askipIds\x12N\n" +
+	"reserveIds\x127\n" +
+	"\bskip_ids\x18\xbc\x01 \x01(\v2\x11.ozone.om.SkipIDsB\x06\x82\xb5\x18\x02\b\x03H\x00R\askipIds\x12N\n" +
 	"\x10create_container\x18Q \x01(\v2\x19.ozone.om.CreateContainerB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0fcreateContainer\x12U\n" +
 	"\x13set_container_state\x18R \x01(\v2\x1b.ozone.om.SetContainerStateB\x06\x82\xb5\x18\x02\b\x03H\x00R\x11setContainerState\x12E\n" +
 	"\rregister_node\x18S \x01(\v2\x16.ozone.om.RegisterNodeB\x06\x82\xb5\x18\x02\b\x03H\x00R\fregisterNode\x12[\n" +
@@ -18884,17 +18880,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eset_node_state\x18Y \x01(\v2\x16.ozone.om.SetNodeStateB\x06\x82\xb5\x18\x02\b\x02H\x00R\fsetNodeState\x12?\n" +
 	"\vforget_node\x18Z \x01(\v2\x14.ozone.om.ForgetNodeB\x06\x82\xb5\x18\x02\b\x02H\x00R\n" +
 	"forgetNode\x12N\n" +
-	"\x10fence_containers\x18[ \x01(\v2\x19.ozone.om.FenceContainersB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0ffenceContainers\x12V\n" +
-	"\x11forget_containers\x18\x88\x04 \x01(\v2\x1a.ozone.om.ForgetContainersB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x04H\x00R\x10forgetContainers\x12\\\n" +
-	"\x14set_container_shards\x18] \x01(\v2\x1c.ozone.om.SetContainerShardsB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\x12setContainerShards\x12F\n" +
-	"\x0eset_token_keys\x18\\ \x01(\v2\x16.ozone.om.SetTokenKeysB\x06\x82\xb5\x18\x02\b\x03H\x00R\fsetTokenKeys\x12D\n" +
-	"\vcount_usage\x18\xb8\x01 \x01(\v2\x14.ozone.om.CountUsageB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x01H\x00R\n" +
-	"countUsage\x12>\n" +
-	"\tset_quota\x18\xb9\x01 \x01(\v2\x12.ozone.om.SetQuotaB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x01H\x00R\bsetQuota\x12:\n" +
+	"\x10fence_containers\x18[ \x01(\v2\x19.ozone.om.FenceContainersB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0ffenceContainers\x12R\n" +
+	"\x11forget_containers\x18\x88\x04 \x01(\v2\x1a.ozone.om.ForgetContainersB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10forgetContainers\x12X\n" +
+	"\x14set_container_shards\x18] \x01(\v2\x1c.ozone.om.SetContainerShardsB\x06\x82\xb5\x18\x02\b\x03H\x00R\x12setContainerShards\x12F\n" +
+	"\x0eset_token_keys\x18\\ \x01(\v2\x16.ozone.om.SetTokenKeysB\x06\x82\xb5\x18\x02\b\x03H\x00R\fsetTokenKeys\x12@\n" +
+	"\vcount_usage\x18\xb8\x01 \x01(\v2\x14.ozone.om.CountUsageB\x06\x82\xb5\x18\x02\b\x03H\x00R\n" +
+	"countUsage\x12:\n" +
+	"\tset_quota\x18\xb9\x01 \x01(\v2\x12.ozone.om.SetQuotaB\x06\x82\xb5\x18\x02\b\x02H\x00R\bsetQuota\x12:\n" +
 	"\tget_usage\x18\xba\x01 \x01(\v2\x12.ozone.om.GetUsageB\x06\x82\xb5\x18\x02\b\x01H\x00R\bgetUsage\x12N\n" +
 	"\x0fadopt_datanodes\x18\xe8\x02 \x01(\v2\x18.ozone.om.AdoptDatanodesB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0eadoptDatanodes\x12?\n" +
 	"\n" +
@@ -18906,37 +18898,27 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x11set_feature_level\x18\xb4\x01 \x01(\v2\x19.ozone.om.SetFeatureLevelB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0fsetFeatureLevel\x12=\n" +
 	"\n" +
 	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12O\n" +
-	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12]\n" +
-	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x05H\x00R\x12resumeAfterRestore\x12J\n" +
-	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x06H\x00R\fexpectBackup\x12:\n" +
+	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12Y\n" +
+	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\x06\x82\xb5\x18\x02\b\x02H\x00R\x12resumeAfterRestore\x12F\n" +
+	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\x06\x82\xb5\x18\x02\b\x02H\x00R\fexpectBackup\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12I\n" +
-	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12I\n" +
-	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x02H\x00R\vrestoreKeys\x12J\n" +
-	"\rpurge_history\x18\xde\x01 \x01(\v2\x16.ozone.om.PurgeHistoryB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x02H\x00R\fpurgeHistory\x12Y\n" +
-	"\x14list_deleted_buckets\x18\xdf\x01 \x01(\v2\x1c.ozone.om.ListDeletedBucketsB\x06\x82\xb5\x18\x02\b\x01H\x00R\x12listDeletedBuckets\x12R\n" +
-	"\x0fundelete_bucket\x18\xe0\x01 \x01(\v2\x18.ozone.om.UndeleteBucketB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x02H\x00R\x0eundeleteBucket\x12R\n" +
-	"\x0fcreate_snapshot\x18\xe1\x01 \x01(\v2\x18.ozone.om.CreateSnapshotB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x02H\x00R\x0ecreateSnapshot\x12P\n" +
-	"\x0fdelete_snapshot\x18\xe2\x01 \x01(\v2\x18.ozone.om.DeleteSnapshotB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x02H\x00R\x0edeleteSnapshot\x12P\n" +
-	"\x0frename_snapshot\x18\xe3\x01 \x01(\v2\x18.ozone.om.RenameSnapshotB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x02H\x00R\x0erenameSnapshot\x12J\n" +
-	"\rlock_snapshot\x18\xa4\x03 \x01(\v2\x16.ozone.om.LockSnapshotB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x04H\x00R\flockSnapshot\x12I\n" +
+	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
+	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\vrestoreKeys\x12F\n" +
+	"\rpurge_history\x18\xde\x01 \x01(\v2\x16.ozone.om.PurgeHistoryB\x06\x82\xb5\x18\x02\b\x02H\x00R\fpurgeHistory\x12Y\n" +
+	"\x14list_deleted_buckets\x18\xdf\x01 \x01(\v2\x1c.ozone.om.ListDeletedBucketsB\x06\x82\xb5\x18\x02\b\x01H\x00R\x12listDeletedBuckets\x12N\n" +
+	"\x0fundelete_bucket\x18\xe0\x01 \x01(\v2\x18.ozone.om.UndeleteBucketB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\x0eundeleteBucket\x12N\n" +
+	"\x0fcreate_snapshot\x18\xe1\x01 \x01(\v2\x18.ozone.om.CreateSnapshotB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\x0ecreateSnapshot\x12L\n" +
+	"\x0fdelete_snapshot\x18\xe2\x01 \x01(\v2\x18.ozone.om.DeleteSnapshotB\x06\x82\xb5\x18\x02\b\x02H\x00R\x0edeleteSnapshot\x12L\n" +
+	"\x0frename_snapshot\x18\xe3\x01 \x01(\v2\x18.ozone.om.RenameSnapshotB\x06\x82\xb5\x18\x02\b\x02H\x00R\x0erenameSnapshot\x12F\n" +
+	"\rlock_snapshot\x18\xa4\x03 \x01(\v2\x16.ozone.om.LockSnapshotB\x06\x82\xb5\x18\x02\b\x02H\x00R\flockSnapshot\x12I\n" +
 	"\x0elist_snapshots\x18\xe4\x01 \x01(\v2\x17.ozone.om.ListSnapshotsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistSnapshots\x12:\n" +
-	"\tdiff_keys\x18\xe5\x01 \x01(\v2\x12.ozone.om.DiffKeysB\x06\x82\xb5\x18\x02\b\x01H\x00R\bdiffKeys\x12F\n" +
-	"\vfork_bucket\x18\xe6\x01 \x01(\v2\x14.ozone.om.ForkBucketB\f\x82\xb5\x18\x04\b\x02\x10\x01\x88\xb5\x18\x02H\x00R\n" +
-	"forkBucket\x12V\n" +
-	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\x10configureHistory\x12M\n" +
-	"\x0eexpire_history\x18\xe8\x01 \x01(\v2\x17.ozone.om.ExpireHistoryB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\rexpireHistory\x12M\n" +
-	"\x0eexpire_moments\x18\xe9\x01 \x01(\v2\x17.ozone.om.ExpireMomentsB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\rexpireMoments\x12>\n" +
-	"\tcopy_fork\x18\xea\x01 \x01(\v2\x12.ozone.om.CopyForkB\n" +
-	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\bcopyForkB\x04\n" +
+	"\tdiff_keys\x18\xe5\x01 \x01(\v2\x12.ozone.om.DiffKeysB\x06\x82\xb5\x18\x02\b\x01H\x00R\bdiffKeys\x12B\n" +
+	"\vfork_bucket\x18\xe6\x01 \x01(\v2\x14.ozone.om.ForkBucketB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\n" +
+	"forkBucket\x12R\n" +
+	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10configureHistory\x12I\n" +
+	"\x0eexpire_history\x18\xe8\x01 \x01(\v2\x17.ozone.om.ExpireHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireHistory\x12I\n" +
+	"\x0eexpire_moments\x18\xe9\x01 \x01(\v2\x17.ozone.om.ExpireMomentsB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireMoments\x12:\n" +
+	"\tcopy_fork\x18\xea\x01 \x01(\v2\x12.ozone.om.CopyForkB\x06\x82\xb5\x18\x02\b\x03H\x00R\bcopyForkB\x04\n" +
 	"\x02op\"\xbf\x01\n" +
 	"\tOperation\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.ozone.om.Operation.KindR\x04kind\x12\x14\n" +
@@ -19029,7 +19011,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\";\n" +
 	"\tBucketRef\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
-	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xe6\x02\n" +
+	"\x06bucket\x18\x02 \x01(\tR\x06bucket\"\xe0\x02\n" +
 	"\fCreateBucket\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x14\n" +
@@ -19042,8 +19024,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03acl\x18\b \x01(\v2\r.ozone.om.ACLR\x03acl\x12)\n" +
 	"\x10object_ownership\x18\t \x01(\tR\x0fobjectOwnership\x126\n" +
 	"\tdocuments\x18\n" +
-	" \x03(\v2\x18.ozone.om.BucketDocumentR\tdocuments\x12\x1d\n" +
-	"\x06scheme\x18\xc8\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x06scheme\"\\\n" +
+	" \x03(\v2\x18.ozone.om.BucketDocumentR\tdocuments\x12\x17\n" +
+	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\"\\\n" +
 	"\fDeleteBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\"Y\n" +
@@ -19128,13 +19110,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x11block_public_acls\x18\x01 \x01(\bR\x0fblockPublicAcls\x12,\n" +
 	"\x12ignore_public_acls\x18\x02 \x01(\bR\x10ignorePublicAcls\x12.\n" +
 	"\x13block_public_policy\x18\x03 \x01(\bR\x11blockPublicPolicy\x126\n" +
-	"\x17restrict_public_buckets\x18\x04 \x01(\bR\x15restrictPublicBuckets\"\x9e\x01\n" +
+	"\x17restrict_public_buckets\x18\x04 \x01(\bR\x15restrictPublicBuckets\"\x98\x01\n" +
 	"\x11DefaultEncryption\x12\x1c\n" +
 	"\talgorithm\x18\x01 \x01(\tR\talgorithm\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x1d\n" +
 	"\n" +
-	"bucket_key\x18\x03 \x01(\bR\tbucketKey\x125\n" +
-	"\x13block_customer_keys\x18\xd4\x02 \x01(\bB\x04\x88\xb5\x18\x03R\x11blockCustomerKeys\"D\n" +
+	"bucket_key\x18\x03 \x01(\bR\tbucketKey\x12/\n" +
+	"\x13block_customer_keys\x18\xd4\x02 \x01(\bR\x11blockCustomerKeys\"D\n" +
 	"\x03ACL\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12'\n" +
 	"\x06grants\x18\x02 \x03(\v2\x0f.ozone.om.GrantR\x06grants\"I\n" +
@@ -19143,7 +19125,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03uri\x18\x02 \x01(\tR\x03uri\x12\x1e\n" +
 	"\n" +
 	"permission\x18\x03 \x01(\tR\n" +
-	"permission\"\xef\x06\n" +
+	"permission\"\xcb\x06\n" +
 	"\tSetBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12 \n" +
@@ -19161,13 +19143,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"encryption\x18\x0f \x01(\v2\x1b.ozone.om.DefaultEncryptionH\x00R\n" +
 	"encryption\x126\n" +
 	"\bdocument\x18\x10 \x01(\v2\x18.ozone.om.BucketDocumentH\x00R\bdocument\x12\x16\n" +
-	"\x05owner\x18\x11 \x01(\tH\x00R\x05owner\x12!\n" +
-	"\awebsite\x18\xaa\x01 \x01(\fB\x04\x88\xb5\x18\x01H\x00R\awebsite\x12!\n" +
-	"\alogging\x18\xab\x01 \x01(\fB\x04\x88\xb5\x18\x01H\x00R\alogging\x12S\n" +
-	"\x12replication_config\x18\xc8\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigB\x04\x88\xb5\x18\x02H\x00R\x11replicationConfig\x12-\n" +
-	"\x0eundo_window_ns\x18\xdc\x01 \x01(\x03B\x04\x88\xb5\x18\x02H\x00R\fundoWindowNs\x12P\n" +
-	"\x11snapshot_schedule\x18\xdd\x01 \x01(\v2\x1a.ozone.om.SnapshotScheduleB\x04\x88\xb5\x18\x02H\x00R\x10snapshotSchedule\x12.\n" +
-	"\x0fprotect_history\x18\xa4\x03 \x01(\bB\x04\x88\xb5\x18\x04R\x0eprotectHistoryB\b\n" +
+	"\x05owner\x18\x11 \x01(\tH\x00R\x05owner\x12\x1b\n" +
+	"\awebsite\x18\xaa\x01 \x01(\fH\x00R\awebsite\x12\x1b\n" +
+	"\alogging\x18\xab\x01 \x01(\fH\x00R\alogging\x12M\n" +
+	"\x12replication_config\x18\xc8\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigH\x00R\x11replicationConfig\x12'\n" +
+	"\x0eundo_window_ns\x18\xdc\x01 \x01(\x03H\x00R\fundoWindowNs\x12J\n" +
+	"\x11snapshot_schedule\x18\xdd\x01 \x01(\v2\x1a.ozone.om.SnapshotScheduleH\x00R\x10snapshotSchedule\x12(\n" +
+	"\x0fprotect_history\x18\xa4\x03 \x01(\bR\x0eprotectHistoryB\b\n" +
 	"\x06change\"M\n" +
 	"\x11ReplicationConfig\x12 \n" +
 	"\vreplication\x18\x01 \x01(\tR\vreplication\x12\x16\n" +
@@ -19185,13 +19167,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05rules\x18\x02 \x03(\v2\x19.ozone.om.ReplicationRuleR\x05rulesB\b\n" +
 	"\x06change\"4\n" +
 	"\vListTargets\x12%\n" +
-	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\"\xe3\x01\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\"\xdd\x01\n" +
 	"\x0eBucketDocument\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\fR\acontent\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\x12N\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12H\n" +
 	"\n" +
-	"principals\x18\x04 \x03(\v2(.ozone.om.BucketDocument.PrincipalsEntryB\x04\x88\xb5\x18\x02R\n" +
+	"principals\x18\x04 \x03(\v2(.ozone.om.BucketDocument.PrincipalsEntryR\n" +
 	"principals\x1a=\n" +
 	"\x0fPrincipalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -19269,14 +19251,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bChecksum\x12\x1c\n" +
 	"\talgorithm\x18\x01 \x01(\tR\talgorithm\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x12\n" +
-	"\x04type\x18\x03 \x01(\tR\x04type\"\xc3\x01\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\"\xbd\x01\n" +
 	"\x04Part\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
-	"\x04salt\x18\x05 \x01(\fR\x04salt\x125\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendB\x04\x88\xb5\x18\x02R\x06before\"\x9b\a\n" +
+	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\x9b\a\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19337,7 +19319,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\acontext\x18\t \x01(\tR\acontext\x12\x1d\n" +
 	"\n" +
 	"bucket_key\x18\n" +
-	" \x01(\bR\tbucketKey\"\xd1\x02\n" +
+	" \x01(\bR\tbucketKey\"\xcb\x02\n" +
 	"\tCondition\x12\x19\n" +
 	"\bif_match\x18\x01 \x03(\tR\aifMatch\x12\"\n" +
 	"\rif_none_match\x18\x02 \x03(\tR\vifNoneMatch\x12/\n" +
@@ -19345,10 +19327,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x16if_unmodified_since_ns\x18\x04 \x01(\x03R\x13ifUnmodifiedSinceNs\x12#\n" +
 	"\rif_generation\x18\x05 \x01(\x04R\fifGeneration\x12\x1c\n" +
 	"\aif_size\x18\x06 \x01(\x04H\x00R\x06ifSize\x88\x01\x01\x12$\n" +
-	"\x0eif_modified_ns\x18\a \x01(\x03R\fifModifiedNs\x12*\n" +
-	"\rkeep_versions\x18\xc0\x02 \x01(\bB\x04\x88\xb5\x18\x03R\fkeepVersionsB\n" +
+	"\x0eif_modified_ns\x18\a \x01(\x03R\fifModifiedNs\x12$\n" +
+	"\rkeep_versions\x18\xc0\x02 \x01(\bR\fkeepVersionsB\n" +
 	"\n" +
-	"\b_if_size\"\xb9\x05\n" +
+	"\b_if_size\"\xa7\x05\n" +
 	"\tCommitKey\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -19368,12 +19350,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\x0e \x01(\v2\x14.ozone.om.EncryptionR\n" +
 	"encryption\x12\x12\n" +
-	"\x04post\x18\x0f \x01(\bR\x04post\x12&\n" +
-	"\vmodified_ns\x18\xaa\x01 \x01(\x03B\x04\x88\xb5\x18\x01R\n" +
-	"modifiedNs\x12$\n" +
+	"\x04post\x18\x0f \x01(\bR\x04post\x12 \n" +
+	"\vmodified_ns\x18\xaa\x01 \x01(\x03R\n" +
+	"modifiedNs\x12\x1e\n" +
 	"\n" +
-	"version_id\x18\xab\x01 \x01(\tB\x04\x88\xb5\x18\x01R\tversionId\x12-\n" +
-	"\fwrite_offset\x18\xac\x01 \x01(\x04B\x04\x88\xb5\x18\x01H\x00R\vwriteOffset\x88\x01\x01B\x0f\n" +
+	"version_id\x18\xab\x01 \x01(\tR\tversionId\x12'\n" +
+	"\fwrite_offset\x18\xac\x01 \x01(\x04H\x00R\vwriteOffset\x88\x01\x01B\x0f\n" +
 	"\r_write_offset\"\xbc\x01\n" +
 	"\x06GetKey\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
@@ -19432,7 +19414,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12)\n" +
 	"\x04keys\x18\x02 \x03(\v2\x15.ozone.om.KeyToDeleteR\x04keys\x12%\n" +
 	"\x0eexpected_owner\x18\x03 \x01(\tR\rexpectedOwner\x12\x1c\n" +
-	"\tlifecycle\x18\x04 \x01(\bR\tlifecycle\"\x90\x03\n" +
+	"\tlifecycle\x18\x04 \x01(\bR\tlifecycle\"\x84\x03\n" +
 	"\vKeyToDelete\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\tcondition\x18\x02 \x01(\v2\x13.ozone.om.ConditionR\tcondition\x12\x1d\n" +
@@ -19443,10 +19425,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x11bypass_governance\x18\x05 \x01(\bR\x10bypassGovernance\x122\n" +
 	"\x15if_generation_ordinal\x18\x06 \x01(\x04R\x13ifGenerationOrdinal\x12(\n" +
 	"\x10only_lone_marker\x18\a \x01(\bR\x0eonlyLoneMarker\x12'\n" +
-	"\x0fonly_noncurrent\x18\b \x01(\bR\x0eonlyNoncurrent\x12&\n" +
-	"\vmodified_ns\x18\xaa\x01 \x01(\x03B\x04\x88\xb5\x18\x01R\n" +
-	"modifiedNs\x12\"\n" +
-	"\tmarker_id\x18\xab\x01 \x01(\tB\x04\x88\xb5\x18\x01R\bmarkerId\"A\n" +
+	"\x0fonly_noncurrent\x18\b \x01(\bR\x0eonlyNoncurrent\x12 \n" +
+	"\vmodified_ns\x18\xaa\x01 \x01(\x03R\n" +
+	"modifiedNs\x12\x1c\n" +
+	"\tmarker_id\x18\xab\x01 \x01(\tR\bmarkerId\"A\n" +
 	"\rDeleteResults\x120\n" +
 	"\aresults\x18\x01 \x03(\v2\x16.ozone.om.DeleteResultR\aresults\"\xcc\x01\n" +
 	"\fDeleteResult\x12\x10\n" +
@@ -19456,7 +19438,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\x04 \x01(\tR\tversionId\x12#\n" +
 	"\rdelete_marker\x18\x05 \x01(\bR\fdeleteMarker\x12!\n" +
-	"\fmarker_added\x18\x06 \x01(\bR\vmarkerAdded\"\x8a\x06\n" +
+	"\fmarker_added\x18\x06 \x01(\bR\vmarkerAdded\"\x84\x06\n" +
 	"\aCopyKey\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x06source\x12\x1d\n" +
 	"\n" +
@@ -19479,17 +19461,17 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\x10 \x01(\v2\x14.ozone.om.EncryptionR\n" +
 	"encryption\x120\n" +
-	"\tchecksums\x18\x11 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x120\n" +
-	"\tsource_at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtB\x04\x88\xb5\x18\x02R\bsourceAt\"\xc1\x02\n" +
+	"\tchecksums\x18\x11 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12*\n" +
+	"\tsource_at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\bsourceAt\"\xa3\x02\n" +
 	"\tRenameKey\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\x12\x1f\n" +
-	"\areplace\x18\xaa\x01 \x01(\bB\x04\x88\xb5\x18\x01R\areplace\x128\n" +
-	"\tcondition\x18\xab\x01 \x01(\v2\x13.ozone.om.ConditionB\x04\x88\xb5\x18\x01R\tcondition\x12E\n" +
-	"\x10source_condition\x18\xac\x01 \x01(\v2\x13.ozone.om.ConditionB\x04\x88\xb5\x18\x01R\x0fsourceCondition\x12,\n" +
-	"\x0eexpected_owner\x18\xad\x01 \x01(\tB\x04\x88\xb5\x18\x01R\rexpectedOwner\x12\x1b\n" +
-	"\x05token\x18\xae\x01 \x01(\tB\x04\x88\xb5\x18\x01R\x05token\"\x9d\x02\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12\x19\n" +
+	"\areplace\x18\xaa\x01 \x01(\bR\areplace\x122\n" +
+	"\tcondition\x18\xab\x01 \x01(\v2\x13.ozone.om.ConditionR\tcondition\x12?\n" +
+	"\x10source_condition\x18\xac\x01 \x01(\v2\x13.ozone.om.ConditionR\x0fsourceCondition\x12&\n" +
+	"\x0eexpected_owner\x18\xad\x01 \x01(\tR\rexpectedOwner\x12\x15\n" +
+	"\x05token\x18\xae\x01 \x01(\tR\x05token\"\x9d\x02\n" +
 	"\n" +
 	"SetKeyTags\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
@@ -19522,7 +19504,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"legal_hold\x18\v \x01(\bH\x00R\tlegalHold\x12+\n" +
 	"\x11bypass_governance\x18\f \x01(\bR\x10bypassGovernanceB\b\n" +
-	"\x06change\"\x8f\x04\n" +
+	"\x06change\"\xfd\x03\n" +
 	"\fCreateUpload\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12%\n" +
@@ -19537,11 +19519,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\n" +
 	" \x01(\v2\x14.ozone.om.EncryptionR\n" +
-	"encryption\x120\n" +
-	"\x10gateway_checksum\x18\xa0\x01 \x01(\tB\x04\x88\xb5\x18\x01R\x0fgatewayChecksum\x12$\n" +
+	"encryption\x12*\n" +
+	"\x10gateway_checksum\x18\xa0\x01 \x01(\tR\x0fgatewayChecksum\x12\x1e\n" +
 	"\n" +
-	"version_id\x18\xaa\x01 \x01(\tB\x04\x88\xb5\x18\x01R\tversionId\x12#\n" +
-	"\tinitiator\x18\xac\x01 \x01(\tB\x04\x88\xb5\x18\x02R\tinitiator\"\xf8\x05\n" +
+	"version_id\x18\xaa\x01 \x01(\tR\tversionId\x12\x1d\n" +
+	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\xf8\x05\n" +
 	"\n" +
 	"UploadInfo\x12\x18\n" +
 	"\acounted\x182 \x01(\bR\acounted\x12\x1b\n" +
@@ -19573,7 +19555,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
 	"\tupload_id\x18\x03 \x01(\tR\buploadId\x12%\n" +
-	"\x0eexpected_owner\x18\x04 \x01(\tR\rexpectedOwner\"\xdb\x02\n" +
+	"\x0eexpected_owner\x18\x04 \x01(\tR\rexpectedOwner\"\xd5\x02\n" +
 	"\n" +
 	"CommitPart\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
@@ -19586,8 +19568,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06blocks\x18\b \x03(\v2\x13.ozone.common.BlockR\x06blocks\x12%\n" +
 	"\x0eexpected_owner\x18\t \x01(\tR\rexpectedOwner\x12\x12\n" +
 	"\x04salt\x18\n" +
-	" \x01(\fR\x04salt\x12\x1d\n" +
-	"\x06shared\x18\xd4\x02 \x01(\bB\x04\x88\xb5\x18\x03R\x06shared\"\xde\x01\n" +
+	" \x01(\fR\x04salt\x12\x17\n" +
+	"\x06shared\x18\xd4\x02 \x01(\bR\x06shared\"\xde\x01\n" +
 	"\bPartInfo\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19607,7 +19589,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bPartList\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.ozone.om.PartInfoR\x05parts\x12\x1c\n" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12,\n" +
-	"\x06upload\x18\x03 \x01(\v2\x14.ozone.om.UploadInfoR\x06upload\"\xdd\x03\n" +
+	"\x06upload\x18\x03 \x01(\v2\x14.ozone.om.UploadInfoR\x06upload\"\xcb\x03\n" +
 	"\x0eCompleteUpload\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
@@ -19616,11 +19598,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tcondition\x18\x05 \x01(\v2\x13.ozone.om.ConditionR\tcondition\x120\n" +
 	"\tchecksums\x18\x06 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12(\n" +
 	"\rexpected_size\x18\a \x01(\x04H\x00R\fexpectedSize\x88\x01\x01\x12%\n" +
-	"\x0eexpected_owner\x18\b \x01(\tR\rexpectedOwner\x12D\n" +
-	"\x10gateway_checksum\x18\xa0\x01 \x01(\v2\x12.ozone.om.ChecksumB\x04\x88\xb5\x18\x01R\x0fgatewayChecksum\x12&\n" +
-	"\vmodified_ns\x18\xaa\x01 \x01(\x03B\x04\x88\xb5\x18\x01R\n" +
-	"modifiedNs\x12\x19\n" +
-	"\x04etag\x18\xab\x01 \x01(\tB\x04\x88\xb5\x18\x01R\x04etagB\x10\n" +
+	"\x0eexpected_owner\x18\b \x01(\tR\rexpectedOwner\x12>\n" +
+	"\x10gateway_checksum\x18\xa0\x01 \x01(\v2\x12.ozone.om.ChecksumR\x0fgatewayChecksum\x12 \n" +
+	"\vmodified_ns\x18\xaa\x01 \x01(\x03R\n" +
+	"modifiedNs\x12\x13\n" +
+	"\x04etag\x18\xab\x01 \x01(\tR\x04etagB\x10\n" +
 	"\x0e_expected_size\"\x8a\x01\n" +
 	"\vAbortUpload\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
@@ -20034,23 +20016,23 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x11without_datanodes\x18\x01 \x01(\bR\x10withoutDatanodes\"<\n" +
 	"\bAdoption\x12\x18\n" +
 	"\aadopted\x18\x01 \x03(\tR\aadopted\x12\x16\n" +
-	"\x06absent\x18\x02 \x03(\tR\x06absent\"P\n" +
+	"\x06absent\x18\x02 \x03(\tR\x06absent\"J\n" +
 	"\n" +
 	"ReserveIDs\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x18\n" +
-	"\x04skip\x18\x03 \x01(\x04B\x04\x88\xb5\x18\aR\x04skip\"1\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x12\n" +
+	"\x04skip\x18\x03 \x01(\x04R\x04skip\"1\n" +
 	"\aIDRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\"\x19\n" +
 	"\aSkipIDs\x12\x0e\n" +
-	"\x02to\x18\x01 \x01(\x04R\x02to\"\xcd\x01\n" +
+	"\x02to\x18\x01 \x01(\x04R\x02to\"\xbb\x01\n" +
 	"\x0fCreateContainer\x12 \n" +
 	"\vreplication\x18\x01 \x01(\tR\vreplication\x12\x14\n" +
-	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x1d\n" +
-	"\x06scheme\x18\xc8\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x06scheme\x12(\n" +
-	"\ffixed_scheme\x18\xc9\x01 \x01(\bB\x04\x88\xb5\x18\x02R\vfixedScheme\x129\n" +
-	"\bencoding\x18\xca\x01 \x01(\v2\x16.ozone.common.EncodingB\x04\x88\xb5\x18\x04R\bencoding\"g\n" +
+	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x17\n" +
+	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\"\n" +
+	"\ffixed_scheme\x18\xc9\x01 \x01(\bR\vfixedScheme\x123\n" +
+	"\bencoding\x18\xca\x01 \x01(\v2\x16.ozone.common.EncodingR\bencoding\"g\n" +
 	"\x11SetContainerState\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.ozone.datanode.ContainerStateR\x05state\"6\n" +
@@ -20059,11 +20041,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x14SetContainerReplicas\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
-	"\x06remove\x18\x03 \x03(\tR\x06remove\"\xd9\x01\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\"\xd3\x01\n" +
 	"\x12SetContainerShards\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x129\n" +
-	"\fold_encoding\x18\x02 \x01(\v2\x16.ozone.common.EncodingR\voldEncoding\x128\n" +
-	"\bencoding\x18\x05 \x01(\v2\x16.ozone.common.EncodingB\x04\x88\xb5\x18\x04R\bencoding\x12\x14\n" +
+	"\fold_encoding\x18\x02 \x01(\v2\x16.ozone.common.EncodingR\voldEncoding\x122\n" +
+	"\bencoding\x18\x05 \x01(\v2\x16.ozone.common.EncodingR\bencoding\x12\x14\n" +
 	"\x05nodes\x18\x03 \x03(\tR\x05nodes\x12\x1a\n" +
 	"\breplaces\x18\x04 \x03(\tR\breplaces\"X\n" +
 	"\fSetNodeState\x12\x12\n" +
@@ -20195,7 +20177,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tforgotten\x18\x03 \x01(\x04R\tforgotten\";\n" +
 	"\vIAMDeletion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x9d\x04\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\x8b\x04\n" +
 	"\tEventInfo\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
 	"\aordinal\x18\x02 \x01(\rR\aordinal\x12\x14\n" +
@@ -20215,11 +20197,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x0e \x01(\tR\trequestId\x12\x16\n" +
 	"\x06target\x18\x0f \x01(\tR\x06target\x12\x1b\n" +
-	"\tconfig_id\x18\x10 \x01(\tR\bconfigId\x12,\n" +
-	"\x0eclient_address\x18\xaa\x01 \x01(\tB\x04\x88\xb5\x18\x01R\rclientAddress\x12$\n" +
+	"\tconfig_id\x18\x10 \x01(\tR\bconfigId\x12&\n" +
+	"\x0eclient_address\x18\xaa\x01 \x01(\tR\rclientAddress\x12\x1e\n" +
 	"\n" +
-	"user_agent\x18\xab\x01 \x01(\tB\x04\x88\xb5\x18\x01R\tuserAgent\x12,\n" +
-	"\x04meta\x18\xac\x01 \x01(\v2\x11.ozone.om.KeyMetaB\x04\x88\xb5\x18\x01R\x04meta\"\xac\x01\n" +
+	"user_agent\x18\xab\x01 \x01(\tR\tuserAgent\x12&\n" +
+	"\x04meta\x18\xac\x01 \x01(\v2\x11.ozone.om.KeyMetaR\x04meta\"\xac\x01\n" +
 	"\fListenEvents\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\tR\x06events\x12\x16\n" +
@@ -20317,7 +20299,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
 	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
-	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\x93\x02\n" +
+	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\x87\x02\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -20326,15 +20308,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rif_generation\x18\x05 \x01(\x04R\fifGeneration\x12\x1e\n" +
 	"\n" +
 	"noncurrent\x18\x06 \x01(\bR\n" +
-	"noncurrent\x12\x1d\n" +
-	"\x06delete\x18\xd6\x03 \x01(\bB\x04\x88\xb5\x18\x04R\x06delete\x12$\n" +
+	"noncurrent\x12\x17\n" +
+	"\x06delete\x18\xd6\x03 \x01(\bR\x06delete\x12\x1e\n" +
 	"\n" +
-	"deleted_id\x18\xd7\x03 \x01(\x04B\x04\x88\xb5\x18\x04R\tdeletedId\"\xb9\x01\n" +
+	"deleted_id\x18\xd7\x03 \x01(\x04R\tdeletedId\"\xb3\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12*\n" +
-	"\x04keys\x18\x03 \x03(\v2\x16.ozone.om.KeyToRestoreR\x04keys\x120\n" +
-	"\x10by_administrator\x18\xd6\x03 \x01(\bB\x04\x88\xb5\x18\x04R\x0fbyAdministrator\"w\n" +
+	"\x04keys\x18\x03 \x03(\v2\x16.ozone.om.KeyToRestoreR\x04keys\x12*\n" +
+	"\x10by_administrator\x18\xd6\x03 \x01(\bR\x0fbyAdministrator\"w\n" +
 	"\x0eRestoreResults\x12+\n" +
 	"\x06errors\x18\x01 \x03(\v2\x13.ozone.common.ErrorR\x06errors\x12!\n" +
 	"\fbefore_index\x18\x02 \x01(\x04R\vbeforeIndex\x12\x15\n" +
@@ -20371,12 +20353,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n" +
 	"\x02at\x18\x04 \x01(\v2\f.ozone.om.AtR\x02at\x12\x1a\n" +
-	"\bschedule\x18\x05 \x01(\tR\bschedule\"\xa2\x01\n" +
+	"\bschedule\x18\x05 \x01(\tR\bschedule\"\x9c\x01\n" +
 	"\x0eDeleteSnapshot\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12.\n" +
-	"\x0fprotect_history\x18\xa4\x03 \x01(\bB\x04\x88\xb5\x18\x04R\x0eprotectHistory\"\x82\x01\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12(\n" +
+	"\x0fprotect_history\x18\xa4\x03 \x01(\bR\x0eprotectHistory\"\x82\x01\n" +
 	"\x0eRenameSnapshot\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x12\n" +
@@ -20425,16 +20407,16 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04next\x18\x02 \x01(\tR\x04next\"U\n" +
 	"\tKeyChange\x12%\n" +
 	"\x04from\x18\x01 \x01(\v2\x11.ozone.om.KeyInfoR\x04from\x12!\n" +
-	"\x02to\x18\x02 \x01(\v2\x11.ozone.om.KeyInfoR\x02to\"\x98\x02\n" +
+	"\x02to\x18\x02 \x01(\v2\x11.ozone.om.KeyInfoR\x02to\"\x8c\x02\n" +
 	"\n" +
 	"ForkBucket\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x06source\x122\n" +
 	"\x15source_expected_owner\x18\x02 \x01(\tR\x13sourceExpectedOwner\x12\x1c\n" +
 	"\x02at\x18\x03 \x01(\v2\f.ozone.om.AtR\x02at\x12.\n" +
-	"\x06bucket\x18\x04 \x01(\v2\x16.ozone.om.CreateBucketR\x06bucket\x12&\n" +
-	"\vlifetime_ns\x18\xd6\x03 \x01(\x03B\x04\x88\xb5\x18\x04R\n" +
-	"lifetimeNs\x123\n" +
-	"\x06filter\x18\xd7\x03 \x01(\v2\x14.ozone.om.ForkFilterB\x04\x88\xb5\x18\x04R\x06filter\"=\n" +
+	"\x06bucket\x18\x04 \x01(\v2\x16.ozone.om.CreateBucketR\x06bucket\x12 \n" +
+	"\vlifetime_ns\x18\xd6\x03 \x01(\x03R\n" +
+	"lifetimeNs\x12-\n" +
+	"\x06filter\x18\xd7\x03 \x01(\v2\x14.ozone.om.ForkFilterR\x06filter\"=\n" +
 	"\n" +
 	"ForkFilter\x12\x17\n" +
 	"\ano_tags\x18\x01 \x01(\bR\x06noTags\x12\x16\n" +
@@ -20447,17 +20429,17 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06filter\x18\xd6\x03 \x01(\v2\x14.ozone.om.ForkFilterR\x06filter\"V\n" +
 	"\x10ConfigureHistory\x12*\n" +
 	"\x11default_window_ns\x18\x01 \x01(\x03R\x0fdefaultWindowNs\x12\x16\n" +
-	"\x06paused\x18\x02 \x01(\bR\x06paused\"\x99\x02\n" +
+	"\x06paused\x18\x02 \x01(\bR\x06paused\"\x81\x02\n" +
 	"\rExpireHistory\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x19\n" +
 	"\bto_index\x18\x02 \x01(\x04R\atoIndex\x12\x1f\n" +
 	"\vmax_objects\x18\x03 \x01(\x04R\n" +
 	"maxObjects\x12\x1b\n" +
-	"\tmax_bytes\x18\x04 \x01(\x04R\bmaxBytes\x12(\n" +
-	"\fwritten_from\x18\xd4\x02 \x01(\x04B\x04\x88\xb5\x18\x03R\vwrittenFrom\x12\x19\n" +
-	"\x04from\x18\xd5\x02 \x01(\fB\x04\x88\xb5\x18\x03R\x04from\x12%\n" +
-	"\vmax_life_ns\x18\xa4\x03 \x01(\x03B\x04\x88\xb5\x18\x04R\tmaxLifeNs\x12&\n" +
-	"\vkeep_undone\x18\x88\x04 \x01(\bB\x04\x88\xb5\x18\x04R\n" +
+	"\tmax_bytes\x18\x04 \x01(\x04R\bmaxBytes\x12\"\n" +
+	"\fwritten_from\x18\xd4\x02 \x01(\x04R\vwrittenFrom\x12\x13\n" +
+	"\x04from\x18\xd5\x02 \x01(\fR\x04from\x12\x1f\n" +
+	"\vmax_life_ns\x18\xa4\x03 \x01(\x03R\tmaxLifeNs\x12 \n" +
+	"\vkeep_undone\x18\x88\x04 \x01(\bR\n" +
 	"keepUndone\",\n" +
 	"\rExpireMoments\x12\x1b\n" +
 	"\tbefore_ns\x18\x01 \x01(\x03R\bbeforeNs\"G\n" +
@@ -20517,7 +20499,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04size\x18\xd6\x03 \x01(\x04R\x04size\x12!\n" +
 	"\voverwritten\x18\xd7\x03 \x01(\bR\voverwritten\x12\x1b\n" +
 	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\x12\x19\n" +
-	"\acreated\x18\xd9\x03 \x01(\x04R\acreated\"\xc5\x01\n" +
+	"\acreated\x18\xd9\x03 \x01(\x04R\acreated\"\xbf\x01\n" +
 	"\fBeforeAppend\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
@@ -20527,8 +20509,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vmodified_ns\x18\x04 \x01(\x03R\n" +
 	"modifiedNs\x12\x12\n" +
 	"\x04etag\x18\x05 \x01(\tR\x04etag\x12\x16\n" +
-	"\x06single\x18\x06 \x01(\bR\x06single\x12\x18\n" +
-	"\x04user\x18\a \x01(\tB\x04\x88\xb5\x18\x06R\x04user:R\n" +
+	"\x06single\x18\x06 \x01(\bR\x06single\x12\x12\n" +
+	"\x04user\x18\a \x01(\tR\x04user:R\n" +
 	"\toperation\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\v2\x13.ozone.om.OperationR\toperation:5\n" +
 	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\rR\x05levelB-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
 

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -24,11 +23,6 @@ func main() {
 		fmt.Printf(
 			"\nTests were skipped because these tools are missing: %s\nTo run them too: sudo apt-get install -y %s\n",
 			strings.Join(names, ", "), strings.Join(debs, " "))
-	}
-	if shallow, err := exec.Command("git", "rev-parse", "--is-shallow-repository").Output(); err != nil ||
-		string(shallow) != "false\n" {
-		fmt.Println(
-			"TestRollingUpgrade needs the previous release from git. If it was skipped, run: git fetch --unshallow")
 	}
 	if os.Geteuid() != 0 {
 		fmt.Println("Tests that mount disks or cut networks were skipped: they must run as root.")

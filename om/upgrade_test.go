@@ -1,0 +1,57 @@
+package om
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// TestUpgradeToTheNextRelease upgrades a group, one om after the other, to a release whose new feature is the creation
+// of volumes. The feature is refused until the upgrade is finalized, and that needs every om.
+func TestUpgradeToTheNextRelease(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.form()
+		install := func(id string, fields ...protoreflect.FullName) {
+			g.stop(id)
+			g.configure(id, func(c *Config) { c.Raft.Release.NextFields = fields })
+			g.start(id)
+			g.until(id+" is ready", func() bool { return g.servers[id].Ready() == nil })
+		}
+		const feature = "ozone.om.Request.create_volume"
+		use := func() error {
+			_, err := g.ask(ompb.New(&ompb.CreateVolume{Volume: "new"}))
+			return err
+		}
+		finalize := func() error {
+			_, err := g.ask(ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_FINALIZE}))
+			return err
+		}
+		install("om1", feature)
+		install("om2", feature)
+		install("om2") // an om can go back until the upgrade is finalized
+		install("om3", feature)
+		g.lead("om1")
+		if err := finalize(); err == nil || !strings.Contains(err.Error(), "om2 runs an older version") {
+			t.Errorf("finalize before the last om is upgraded: %v", err)
+		}
+		install("om2", feature)
+		if err := use(); !errors.Is(err, ozerr.NotSupported) {
+			t.Errorf("the new feature before the upgrade is finalized: %v", err)
+		}
+		if err := errors.Join(finalize(), use()); err != nil {
+			t.Errorf("after the upgrade: %v", err)
+		}
+		for id, s := range g.servers {
+			g.until(id+" has the new level", func() bool {
+				return s.node.FeatureLevel() == ompb.FeatureLevel+1 && g.knows(id, "new")
+			})
+		}
+	})
+}
