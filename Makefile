@@ -45,6 +45,19 @@ RUNS ?= 60
 
 .PHONY: build image up up-secure up-ha down down-secure down-ha clean-data logs test unit race integration lin chaos connections soak sim-bugs vulncheck lint fuzz-short bench growth ageing screenshots rivals generate check clean help
 
+# The programs need a patch of badger, see docs/badger.md. go.work makes every go command in this folder use a patched
+# copy. make updates the prerequisites of a Makefile before any target, so only those that need no Go are left out.
+ifneq ($(filter-out down down-secure down-ha clean-data logs clean help,$(or $(MAKECMDGOALS),build)),)
+Makefile: go.work
+endif
+go.work: .patched/badger/go.mod patches/badger.patch patches/apply go.mod
+	@patches/apply
+.patched/badger/go.mod:
+
+.DEFAULT_GOAL := build
+.PHONY: patched
+patched: go.work ## only the patched copy of badger, which a plain go build or go test then uses
+
 build: ## static binaries in bin/
 	@mkdir -p bin
 	go build -ldflags '$(SERVER_LDFLAGS)' -o bin/ $(SERVERS:%=./cmd/%)
@@ -65,8 +78,9 @@ dist: export VERSION := $(VERSION)
 dist: ## archives, Debian packages, SBOMs and checksums in dist/, the same bytes for the same commit
 	release/dist
 
+# The patched copy of badger has no version under which it could be looked up, so the original is checked.
 vulncheck: ## known vulnerabilities in the programs, also those of the Go that builds them; asks vuln.go.dev
-	release/tool govulncheck ./cmd/...
+	GOWORK=off release/tool govulncheck ./cmd/...
 
 up: image ## start the cluster, wait until it is healthy
 	$(OZONES3) up -d --no-build
@@ -211,7 +225,7 @@ check: generate ## check that the generated code and go.mod are up to date
 	git diff --exit-code -- proto go.mod go.sum
 
 clean: ## remove built files
-	rm -rf bin dist
+	rm -rf bin dist go.work go.work.sum .patched
 
 help: ## this list
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14

@@ -76,7 +76,7 @@ func TestReadme(t *testing.T) {
 // goImageLabel marks the image that goImage makes, and all that are built from it.
 const goImageLabel = "mini-ozone.test=go"
 
-// goImage makes a substitute for the image golang from this machine's Go, make and shell, so that no registry is
+// goImage makes a substitute for the image golang from this machine's Go and other programs, so that no registry is
 // needed. It downloads nothing: it has the modules that the programs use. To save minutes, it also has their compiled
 // packages. Go uses one only if its source files are the same, so a file that the Dockerfile omits is still noticed.
 func goImage(t *testing.T) string {
@@ -96,14 +96,14 @@ func goImage(t *testing.T) string {
 		check(t, err)
 		files = append(files, found...)
 	}
-	for _, program := range []string{"sh", "make", "mkdir"} {
+	for _, program := range []string{"sh", "make", "mkdir", "cp", "chmod", "mv", "rm", "git"} {
 		path, err := exec.LookPath(program)
 		check(t, err)
 		libraries, _ := exec.Command("ldd", path).Output() // a static program has none
 		files = append(append(files, path), regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1)...)
 	}
 	const format = `{{if .Export}}{{.Export}}
-id {{.BuildID}}{{end}}{{if or .Standard (not .Module.Main)}}{{range .GoFiles}}
+id {{.BuildID}}{{end}}{{if or .Standard (not (or .Module.Main .Module.Replace))}}{{range .GoFiles}}
 {{$.Dir}}/{{.}}{{end}}{{range .SFiles}}
 {{$.Dir}}/{{.}}{{end}}{{range .HFiles}}
 {{$.Dir}}/{{.}}{{end}}{{range .EmbedFiles}}
@@ -120,15 +120,42 @@ module {{.GoMod}}{{end}}{{end}}`
 			files = append(files, line)
 		}
 	}
+	files = append(files, filesForThePatch(t, modules)...)
 	name := "mini-ozone-test-go:" + strings.ToLower(rand.Text()[:8])
 	cmd := exec.CommandContext(t.Context(), "bash", "-o", "pipefail", "-c",
 		`sort -u | tar -c --dereference --hard-dereference -T - --no-recursion /tmp | docker import -c "$1" -c "$2" - "$0"`,
 		name, "LABEL "+goImageLabel,
-		fmt.Sprintf("ENV PATH=%s/bin:%s GOMODCACHE=%s GOCACHE=%s GOPROXY=off", root, os.Getenv("PATH"), modules, cache))
+		fmt.Sprintf("ENV PATH=%s/bin:%s GOMODCACHE=%s GOCACHE=%s GOPROXY=off GOSUMDB=off",
+			root, os.Getenv("PATH"), modules, cache))
 	cmd.Stdin = strings.NewReader(strings.Join(files, "\n"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	t.Cleanup(func() { _ = exec.Command("docker", "rmi", "--force", name).Run() })
 	return name
+}
+
+// filesForThePatch returns the files in Go's module cache that only the build with the patch of badger needs: the
+// original badger, and what Go reads in a workspace, which is the go.mod of every module and those in go.work.sum.
+func filesForThePatch(t *testing.T, modules string) (files []string) {
+	t.Helper()
+	add := func(root, suffix string) {
+		check(t, filepath.WalkDir(root, func(path string, _ os.DirEntry, err error) error {
+			if strings.HasSuffix(path, suffix) {
+				files = append(files, path)
+			}
+			return err
+		}))
+	}
+	add(modules+"/cache/download", ".mod")
+	add(modules+"/cache/download", ".ziphash")
+	add(modules+"/github.com/dgraph-io", "")
+	sums, err := os.ReadFile("../go.work.sum")
+	check(t, err)
+	for line := range strings.Lines(string(sums)) {
+		fields := strings.Fields(line)
+		found, _ := filepath.Glob(modules + "/" + fields[0] + "@" + fields[1]) // the pattern is valid
+		files = append(files, found...)
+	}
+	return files
 }

@@ -49,6 +49,7 @@ func (c *Cluster) startOM() error {
 		return err
 	}
 	cfg.Fatal, cfg.WallClock = c.omFailed, c.opts.WallClock
+	cfg.Backups = filepath.Join(c.opts.DataDir, datanodeName(1), "om-backup")
 	s, err := om.Open(cfg, c.log("om"))
 	if err != nil {
 		return err

@@ -65,6 +65,9 @@ type Config struct {
 	Conf          func(io.Writer) error // writes /conf; nil: none
 	Traces        trace.TracerProvider  // of requests from other processes; nil: none
 
+	// Backups is a folder in which a datanode keeps backups of the metadata, for the advice after damage. Optional.
+	Backups string
+
 	// Fatal is called when the log cannot be written. It must end the process;
 	// nil logs the error and exits with status 1.
 	Fatal func(error)

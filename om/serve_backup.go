@@ -39,11 +39,6 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 			return &ompb.Response{Result: &ompb.Response_Backup{Backup: &ompb.BackupPart{}}}, err
 		}
 	}
-	if req.Id == "" && req.Term == 0 { // it begins an export
-		if err := s.node.AwaitCompactions(waiting); err != nil {
-			return nil, ozerr.Wrap(ozerr.Unavailable, err, "%s cannot make a backup", s.cfg.ID)
-		}
-	}
 	part, err := s.backupPart(ctx, req)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 // rejoinPatience is how long an om with damaged state looks for a leader before it gives up.
@@ -38,9 +40,7 @@ func (m *Member) open() (*raftnode.Node, error) {
 		return node, err
 	}
 	if m.peers == nil {
-		return nil, fmt.Errorf(
-			"%w; this om has no peers to get it from: restore a backup (ozone admin om restore), and do not delete %s",
-			err, m.cfg.Dir)
+		return nil, fmt.Errorf("%w; this om has no peers to get it from: %s", err, m.howToRestore())
 	}
 	m.setStatus("its state cannot be used; looking for a leader to rejoin the group: " + err.Error())
 	m.log.Error().Err(err).Msg("the state cannot be used; looking for a leader to rejoin the group")
@@ -56,6 +56,23 @@ func (m *Member) open() (*raftnode.Node, error) {
 	m.log.Error().Err(err).Str("moved_to", aside).Str("leader", leader).
 		Msg("moved the unusable state away, rejoining the group; delete it after you have examined it")
 	return raftnode.Open(m.raftConfig())
+}
+
+// adviseAfterFailure adds to the error of a failed table what the only om needs, unless it has a journal. All other oms
+// replace damaged tables by themselves at their next start.
+func (m *Member) adviseAfterFailure(err error) error {
+	if m.peers != nil || m.cfg.Raft.Journal != nil || !errors.Is(err, table.ErrCorrupt) {
+		return err
+	}
+	return fmt.Errorf("%w; check the disk and start again, which verifies the metadata; if it is damaged, %s",
+		err, m.howToRestore())
+}
+
+// howToRestore names the commands that replace the metadata of the only om with its newest backup.
+func (m *Member) howToRestore() string {
+	dir, backups := m.cfg.Dir, cmp.Or(m.cfg.Backups, "DIRECTORY_OF_A_DATANODE/om-backup")
+	return fmt.Sprintf("move %s aside, restore the newest backup with `ozone admin om restore %s --to %s --id %s`, "+
+		"and copy back any files *.key; docs/backup.md has the details", dir, backups, dir, m.cfg.ID)
 }
 
 // findLeader asks the other oms until one of them leads. After rejoinPatience it returns why there is none.

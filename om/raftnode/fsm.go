@@ -39,6 +39,7 @@ type fsm struct {
 
 	changed  func([]*ompb.EventInfo) // Config.Changed
 	advanced func()                  // called after each change of the table
+	fatal    func(error)             // Config.Fatal
 
 	mu    sync.RWMutex // Restore changes db under the readers
 	db    *table.DB
@@ -59,7 +60,7 @@ func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error)
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
 	opts.VerifyLaterAbove = 0 // for received snapshots: the scrub completes only this Open
-	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}}
+	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}, fatal: func(error) {}}
 	return f, f.loaded()
 }
 
@@ -114,8 +115,13 @@ func (f *fsm) view(read func(*table.Txn) error) error {
 	}
 	tx := f.db.View()
 	defer tx.Discard()
-	if err := read(tx); err != nil {
+	err := read(tx)
+	if tx.Err() == nil {
 		return err
+	}
+	// The error of read may only be a result of this one, such as "not found".
+	if f.db.Err() != nil { // this om ends, and the next one can answer
+		return ozerr.Wrap(ozerr.Unavailable, tx.Err(), "read the table")
 	}
 	return ozerr.Wrap(ozerr.Internal, tx.Err(), "read the table")
 }
@@ -198,6 +204,9 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) {
 	tx.SetMeta(metaTime, times)
 	failpoint.Hit("om/fsm-before-txn")
 	if err := tx.Commit(last.Index, last.Term); err != nil {
+		if f.db.Err() != nil {
+			f.fatal(err) // tells the operator what to do
+		}
 		panic(fmt.Errorf("raftnode: commit up to entry %d: %w", last.Index, err))
 	}
 	failpoint.Hit("om/fsm-after-txn")

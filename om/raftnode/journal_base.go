@@ -2,7 +2,6 @@ package raftnode
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"github.com/hashicorp/raft"
@@ -15,16 +14,13 @@ const basePartBytes = 2 << 20
 
 // baseLoop writes a new base whenever the journal asks for one.
 func (n *Node) baseLoop() {
-	for n.AwaitCompactions(n.ctx) == nil {
+	for {
 		select {
 		case <-n.stop:
 			return
 		case <-n.baseDue:
 		}
-		switch err := n.fsm.writeBase(n.ctx, n.cfg.Journal); {
-		case errors.Is(err, table.ErrCorrupt):
-			n.cfg.Fatal(err)
-		case err != nil && n.ctx.Err() == nil:
+		if err := n.fsm.writeBase(n.ctx, n.cfg.Journal); err != nil && n.ctx.Err() == nil {
 			n.log.Error().Err(err).Msg("could not shorten the journal, will retry")
 		}
 	}

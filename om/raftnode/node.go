@@ -90,6 +90,9 @@ func Open(cfg Config) (*Node, error) {
 	if cfg.Diverged == nil {
 		cfg.Diverged = cfg.Fatal
 	}
+	if cfg.TableFailed == nil {
+		cfg.TableFailed = cfg.Fatal
+	}
 	n := &Node{cfg: cfg, log: cfg.Log, notify: make(chan bool, 16)}
 	n.leadership.changed = make(chan struct{})
 	n.gate.wake = make(chan struct{}, 1)
@@ -236,7 +239,7 @@ func (n *Node) startRaft() (err error) {
 	if n.cache, err = raft.NewLogCache(128, n.logs); err != nil {
 		return err
 	}
-	n.fsm.advanced = n.keepIdentityNoted()
+	n.fsm.advanced, n.fsm.fatal = n.keepIdentityNoted(), n.cfg.Fatal
 	rc := n.cfg.raftConfig(n.notify)
 	if n.cfg.Bootstrap {
 		err := raft.BootstrapCluster(rc, n.cache, n.logs.votes, n.snaps, n.trans, n.cfg.configuration())

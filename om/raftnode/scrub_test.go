@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
@@ -66,38 +66,6 @@ func largeOM(t *testing.T) Config {
 	return cfg
 }
 
-// TestLargeTableIsVerifiedAfterTheStart: the node serves at once, and compactions begin when the table is verified.
-func TestLargeTableIsVerifiedAfterTheStart(t *testing.T) {
-	simnet.Run(t, func(t *testing.T) {
-		n := openOne(t, largeOM(t))
-		defer closeNode(t, n)
-		mustPropose(t, n, createVolume("early"))
-		time.Sleep(time.Minute) // of the simulated clock
-		mustPropose(t, n, createVolume("late"))
-		if n.fsm.db.Unverified() || !hasVolume(t, n, "vol-007") || !hasVolume(t, n, "early") {
-			t.Error("the table is not verified, or has lost rows")
-		}
-	})
-}
-
-// An export of a large table can take hours, during which its compactions could not begin. So it waits for them.
-func TestExportsWaitForCompactions(t *testing.T) {
-	n := &Node{cfg: largeOM(t), ctx: t.Context()}
-	if _, err := n.openStores(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := n.snaps.export(); err == nil {
-		t.Error("a snapshot was exported before the compactions began")
-	}
-	if err := n.finishOpen(); err != nil {
-		t.Fatal(err)
-	}
-	_, err := n.snaps.export()
-	if err := errors.Join(err, n.AwaitCompactions(t.Context()), n.closeStores()); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestDamageOfALargeTable: damage from before the start ends the node without a read, and the next Open refuses it.
 func TestDamageOfALargeTable(t *testing.T) {
 	cfg := largeOM(t)
@@ -109,12 +77,18 @@ func TestDamageOfALargeTable(t *testing.T) {
 	if err := os.WriteFile(name, bytes.Replace(b, []byte("needle"), []byte("noodle"), 1), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	var fatal error
+	cfg.TableFailed = func(err error) { fatal = err }
 	n := &Node{cfg: cfg, ctx: t.Context()}
 	if _, err := n.openStores(); err != nil {
 		t.Fatalf("Open has read all of the table: %v", err)
 	}
-	if err := n.finishOpen(); !errors.Is(err, table.ErrCorrupt) {
-		t.Errorf("the damage went unnoticed: %v", err)
+	if n.scrubLoop(); !errors.Is(fatal, table.ErrCorrupt) {
+		t.Errorf("the damage went unnoticed: %v", fatal)
+	}
+	err = n.View(func(*table.Txn) error { return ozerr.New(ozerr.KeyNotFound, "as after a failed read") })
+	if !errors.Is(err, ozerr.Unavailable) {
+		t.Errorf("a read afterwards: %v", err)
 	}
 	if err := n.closeStores(); err != nil {
 		t.Fatal(err)

@@ -74,9 +74,6 @@ func (s *snapshots) freshSpool() error {
 
 // export writes the current table to the spool file.
 func (s *snapshots) export() (*snapshotFile, error) {
-	if s.fsm.unverified() { // see AwaitCompactions; raft asks again
-		return nil, errUnverified
-	}
 	path := filepath.Join(s.dir, spoolFile)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err // an open reader keeps the old file's content

@@ -24,12 +24,14 @@ type Options struct {
 	// ReadOnly opens the database without Update and Barrier. It must have been closed cleanly, and
 	// no other process can open it.
 	ReadOnly bool
+	// Failed is called once if the database fails after Open, see DB.Err. It must neither block nor use the
+	// database. Optional.
+	Failed func(error)
 }
 
 // badgerOptions returns the options of badger. They were chosen by measurements: no compression
 // (reads are 1.3 times as fast, and blocks come directly from the page cache, so there is no block
-// cache; so do the indexes), few and small memtables to save memory, and a check of the block's checksum on every
-// read.
+// cache), few and small memtables to save memory, and a check of the block's checksum on every read.
 func badgerOptions(dir string, o Options) badger.Options {
 	size := o.MemTableSize
 	if size == 0 {
@@ -50,7 +52,7 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithChecksumVerificationMode(badgeropts.OnBlockRead).
 		WithMetricsEnabled(false).
 		WithReadOnly(o.ReadOnly).
-		WithLogger(compactionGuard{badgerLog{o.Log}, func() error { return tryCreate(dir) }})
+		WithLogger(badgerLog{o.Log})
 }
 
 // badgerLog writes badger's messages to om's log, those of level INFO as debug messages.

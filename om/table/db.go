@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -26,19 +25,18 @@ type position struct{ index, term uint64 }
 // DB is om's metadata store. There can be any number of Views, but only one Update at a time. All
 // methods are safe for concurrent use.
 type DB struct {
-	dir     string
-	options badger.Options
-	b       *badger.DB // changes only while there is no transaction and no Barrier, and so does unverified
-	ro      bool
-	sync    func(path string) error // atomicfile.Sync; tests make it fail
-	writer  sync.Mutex              // held by the Update transaction
-	hot     *hotRows
-	gaps    gaps
-	walk    walkLimits                                                     // tests change it
-	store   func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
+	dir    string
+	b      *badger.DB
+	ro     bool
+	sync   func(path string) error // atomicfile.Sync; tests make it fail
+	writer sync.Mutex              // held by the Update transaction
+	hot    *hotRows
+	gaps   gaps
+	walk   walkLimits                                                     // tests change it
+	store  func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
 
-	unverified *unverified // nil if all tables were verified
-	corrupt    atomic.Pointer[error]
+	unverified bool // Open has left the blocks of the tables to Verify
+	failure    failure
 
 	barrier sync.Mutex // one Barrier at a time; guards the next two
 	note    []byte     // content of MANIFEST.NOTE
@@ -48,7 +46,6 @@ type DB struct {
 	applied position
 	durable position
 	views   map[uint64]int // open views by index
-	paused  chan struct{}  // if not nil, new views wait until it is closed
 	behind  *pendingWrite  // the commit at applied, until badger has all its rows
 }
 
@@ -67,24 +64,12 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := checkManifest(dir); err != nil {
 		return nil, err
 	}
-	later, err := verifyTables(dir, o)
+	unverified, err := verifyTables(dir, o)
 	if err == nil && !o.ReadOnly {
 		err = removeEmptyLogs(dir)
 	}
-	options := badgerOptions(dir, o)
-	if later != nil {
-		options = options.WithNumCompactors(0).WithNumLevelZeroTablesStall(1 << 30)
-	}
-	var b *badger.DB
-	if err == nil {
-		b, err = badger.OpenManaged(options)
-	}
-	if err != nil {
-		return nil, errors.Join(openError(dir, err), later.close())
-	}
 	db := &DB{
 		dir:     dir,
-		b:       b,
 		ro:      o.ReadOnly,
 		sync:    atomicfile.Sync,
 		applied: checkpoint,
@@ -95,13 +80,24 @@ func Open(dir string, o Options) (*DB, error) {
 		walk:    walkLimits{seek: 32, record: 2000},
 		store:   storeRows,
 
-		options:    badgerOptions(dir, o),
-		unverified: later,
+		unverified: unverified,
 	}
-	if err := db.checkCheckpoint(); err != nil {
-		return nil, errors.Join(err, b.Close(), later.close())
+	if err == nil {
+		err = db.openBadger(o)
 	}
-	b.SetDiscardTs(checkpoint.index)
+	if err != nil {
+		return nil, openError(dir, err)
+	}
+	if err = db.checkCheckpoint(); err == nil {
+		err = db.clearSuspicion()
+	}
+	if err == nil {
+		err = db.reportFailures(o.Failed)
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.b.Close())
+	}
+	db.b.SetDiscardTs(checkpoint.index)
 	return db, nil
 }
 
@@ -140,10 +136,7 @@ func (db *DB) Close() error {
 	if err == nil && !db.ro {
 		_, _, err = db.Barrier()
 	}
-	if db.unverified != nil && db.damage() == nil {
-		err = errors.Join(err, clearSuspect(db.dir))
-	}
-	return errors.Join(err, db.b.Close(), db.unverified.close())
+	return errors.Join(err, db.b.Close())
 }
 
 // Applied returns index and term of the last committed transaction.
@@ -162,7 +155,6 @@ func (db *DB) Newest() uint64 {
 
 // Size returns the bytes of badger's tables. That leaves out the newest rows, which are in memory.
 func (db *DB) Size() (bytes uint64) {
-	defer db.View().Discard() // see StartCompactions
 	for _, level := range db.b.Levels() {
 		bytes += uint64(level.Size)
 	}
@@ -174,18 +166,9 @@ func (db *DB) Size() (bytes uint64) {
 func (db *DB) View() *Txn {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	for db.paused != nil {
-		paused := db.paused
-		db.mu.Unlock()
-		<-paused
-		db.mu.Lock()
-	}
 	at := db.applied.index
 	db.views[at]++
-	return &Txn{
-		db: db, index: at, b: db.b.NewTransactionAt(at, false), behind: db.behind,
-		unverified: db.unverified, err: db.damage(),
-	}
+	return &Txn{db: db, index: at, b: db.b.NewTransactionAt(at, false), behind: db.behind, err: db.Err()}
 }
 
 // Update returns a transaction that can write. Its reads see the applied state and its own writes.

@@ -32,8 +32,7 @@ const (
 )
 
 // Export writes a copy of the state that this view sees, for Import. Commits can run at the same time.
-// Only one row is in memory at a time. badger silently leaves out the rows of a damaged block, so the stream gets its
-// end only after the tables have been verified.
+// Only one row is in memory at a time. After an error, the stream has no end, so Import refuses it.
 func (t *Txn) Export(w io.Writer) error {
 	t.Fail(t.behind.wait())
 	p, err := t.appliedRow()
@@ -50,7 +49,6 @@ func (t *Txn) Export(w io.Writer) error {
 	out.Write(header) // bufio keeps the first error for Flush
 	it := t.b.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
-	files := t.db.Files() // the iterator keeps them from being deleted
 	rows, frame := uint64(0), []byte(nil)
 	for it.Rewind(); it.Valid(); it.Next() {
 		item := it.Item()
@@ -66,14 +64,11 @@ func (t *Txn) Export(w io.Writer) error {
 		}
 		rows++
 	}
-	for _, id := range files {
-		_, err := w.Write(nil) // shows that the export does not hang
-		if err := errors.Join(err, t.db.Verify(id)); err != nil {
-			return err
-		}
+	if !t.intact() {
+		return t.err
 	}
 	out.Write(binary.BigEndian.AppendUint64([]byte{0}, rows))
-	if err := errors.Join(t.err, out.Flush()); err != nil {
+	if err := out.Flush(); err != nil {
 		return err
 	}
 	_, err = w.Write(binary.BigEndian.AppendUint32(nil, sum.Sum32()))

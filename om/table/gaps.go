@@ -107,7 +107,7 @@ func (i *Iter) passVersions() {
 			return
 		}
 	}
-	i.jump(i.passed)
+	i.it.Seek(i.passed)
 }
 
 // passTombstones moves badger's iterator on to a row, unless it is at one. It must be at the newest version of a key,
@@ -122,11 +122,11 @@ func (i *Iter) passTombstones(start []byte) {
 		if count++; count%db.walk.seek == 0 && i.atTombstone() {
 			key := i.it.Item().Key()
 			if _, to := db.gaps.skip(key, i.t.index); !bytes.Equal(to, key) {
-				i.jump(to)
+				i.it.Seek(to)
 			}
 		}
 	}
-	if count < db.walk.record || i.t.err != nil || !i.intact() {
+	if count < db.walk.record || !i.t.intact() {
 		return
 	}
 	end := After(i.prefix)
@@ -137,10 +137,3 @@ func (i *Iter) passTombstones(start []byte) {
 }
 
 func (i *Iter) atTombstone() bool { return i.it.Valid() && i.it.Item().IsDeletedOrExpired() }
-
-// jump seeks forward. Like Seek, it first checks the unverified tables at that key.
-func (i *Iter) jump(key []byte) {
-	if i.t.intact(key, key) {
-		i.it.Seek(key)
-	}
-}

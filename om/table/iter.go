@@ -21,7 +21,6 @@ type Iter struct {
 	current []byte
 	value   []byte // of a buffered row; nil: the current row is badger's
 	ok      bool
-	checked []byte // of unverified tables: the key up to which badger's rows are known to be complete
 
 	allVersions bool   // it also returns old versions and tombstones, and gaps are used; own is empty
 	passed      []byte // with allVersions: the smallest key after the one that it has last left
@@ -54,7 +53,6 @@ func (r Raw) WrittenSince(t *Txn, index uint64) iter.Seq2[[]byte, []byte] {
 		// Without AllVersions, the rows that are left out are not taken for a gap in the table.
 		i := t.iterWith(r.prefix, nil, badger.IteratorOptions{SinceTs: index})
 		defer i.Close()
-		i.checked = i.prefix
 		i.it.Seek(i.prefix)
 		for more := i.settle(); more; more = more && i.Next() {
 			i.Value(func(v []byte) error { more = yield(i.Key(), v); return nil })
@@ -70,9 +68,6 @@ func (i *Iter) Seek(key []byte) bool {
 	full := append([]byte{i.table}, key...)
 	if bytes.Compare(full, i.prefix) < 0 {
 		full = i.prefix
-	}
-	if i.checked = full; !i.t.intact(full, full) {
-		return i.settle()
 	}
 	if i.allVersions {
 		i.seekInView(full)
@@ -103,7 +98,7 @@ func (i *Iter) Next() bool {
 // settle chooses the smaller of badger's row and the buffered row. A buffered row hides one of
 // badger with the same key.
 func (i *Iter) settle() bool {
-	for i.t.err == nil && i.intact() {
+	for i.t.intact() {
 		stored := i.it.ValidForPrefix(i.prefix)
 		if i.next == len(i.own) {
 			i.ok, i.value = stored, nil
@@ -131,18 +126,6 @@ func (i *Iter) settle() bool {
 	}
 	i.ok = false
 	return false
-}
-
-// intact reports whether badger's iterator has passed no damaged block since the last call.
-func (i *Iter) intact() bool {
-	if i.t.unverified == nil {
-		return true
-	}
-	from := i.checked
-	if i.checked = After(i.prefix); i.it.ValidForPrefix(i.prefix) {
-		i.checked = i.it.Item().KeyCopy(nil)
-	}
-	return i.t.intact(from, i.checked)
 }
 
 // Key returns the row's key without the table's byte. It is valid until the iterator moves.

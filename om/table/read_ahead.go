@@ -9,10 +9,9 @@ import "maps"
 // This cannot change what t reads: badger has the same rows for both, because nothing commits while t is open, and t
 // looks at its own writes first. A row that could not be read is not handed over, so t meets the error itself.
 func (t *Txn) ReadAhead(read func(view *Txn)) (wait func()) {
-	// DB.View would wait for StartCompactions, which waits for t.
 	view := &Txn{
 		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), behind: t.behind,
-		unverified: t.unverified, reads: make(map[string][]byte, usualReadAhead), done: true,
+		reads: make(map[string][]byte, usualReadAhead), done: true,
 	}
 	done := make(chan struct{})
 	go func() {

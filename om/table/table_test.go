@@ -189,8 +189,7 @@ func TestDamageIsRefused(t *testing.T) {
 	}
 }
 
-// TestDamagedTableIsRefused: Open must find a flipped bit anywhere in a table. badger's reads do
-// not report it: a block with a wrong checksum seems to have no rows, and an iterator ends there.
+// TestDamagedTableIsRefused: Open must find a flipped bit anywhere in a table.
 func TestDamagedTableIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir)

@@ -39,8 +39,6 @@ type Txn struct {
 	err     error
 	done    bool
 
-	unverified *unverified // see intact
-
 	entry   entryCounters
 	changes []*ompb.EventInfo
 }
@@ -137,7 +135,7 @@ func (t *Txn) Changes() []*ompb.EventInfo { return t.changes }
 func (t *Txn) Commit(index, term uint64) error {
 	defer t.Discard()
 	switch {
-	case t.err != nil:
+	case !t.intact():
 		return t.err
 	case t.done:
 		return errors.New("commit of a finished transaction")
@@ -186,11 +184,8 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 	if t.reads != nil && key[0] != bodyRows.prefix {
 		return t.getCached(key, f)
 	}
-	if !t.intact(key, key) {
-		return false
-	}
 	item, err := t.b.Get(key)
-	if errors.Is(err, badger.ErrKeyNotFound) {
+	if !t.intact() || errors.Is(err, badger.ErrKeyNotFound) {
 		return false
 	}
 	if err == nil {
@@ -237,9 +232,6 @@ func (t *Txn) getCached(key []byte, f func([]byte) error) bool {
 
 // load returns a copy of a row in badger, nil if it does not exist. ok is false after an error.
 func (t *Txn) load(key []byte) (value []byte, ok bool) {
-	if !t.intact(key, key) {
-		return nil, false
-	}
 	item, err := t.b.Get(key)
 	if err == nil {
 		value, err = item.ValueCopy(nil)
@@ -248,7 +240,7 @@ func (t *Txn) load(key []byte) (value []byte, ok bool) {
 		t.Fail(fmt.Errorf("read row %q: %w", key, err))
 		return nil, false
 	}
-	return value, true
+	return value, t.intact()
 }
 
 // found calls f with a row, unless value is nil, and reports whether the row exists.

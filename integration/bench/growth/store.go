@@ -61,13 +61,12 @@ func evict(dir string) error {
 	})
 }
 
-// settle waits until om has verified its tables, and the store has been almost idle for a second.
+// settle waits until the store has been almost idle for a second, which it is not while om verifies its tables.
 func (s *store) settle(ctx context.Context) error {
 	var before time.Duration
 	return await(ctx, "an idle store", time.Second, func() (bool, error) {
 		now, err := processorTime(s.PID)
-		_, suspect := os.Stat(filepath.Join(s.dir, "om", "table", "SUSPECT"))
-		idle := suspect != nil && now-before < time.Second/20
+		idle := now-before < time.Second/20
 		before = now
 		return idle, err
 	})

@@ -1,0 +1,89 @@
+package table
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+)
+
+// patchedOptions is badger.Options with the method that patches/badger.patch adds. Programs that import this module get
+// the original badger, so this package must compile with both.
+type patchedOptions interface {
+	WithOnFailure(func(error)) badger.Options
+}
+
+// Patched reports whether this program was built with our patch of badger. Without the patch, a damaged block or a
+// failed compaction loses rows without an error. docs/badger.md has the details.
+func Patched() bool {
+	_, patched := any(badger.Options{}).(patchedOptions)
+	return patched
+}
+
+// suspectName is a file that makes Open verify everything. It is written when the database fails.
+const suspectName = "SUSPECT"
+
+// failure holds the first error after which the rows cannot be trusted.
+//
+// Invariant: no transaction uses a result of badger that a failure may have changed. badger reports a block that it
+// cannot read before that read returns, and a transaction asks for the failure after each read (Txn.intact).
+type failure struct {
+	first  atomic.Pointer[error]
+	mu     sync.Mutex  // held while the failure is recorded and reported
+	report func(error) // Options.Failed; nil until Open has succeeded
+}
+
+// openBadger opens badger, which then reports its failures to db.
+func (db *DB) openBadger(o Options) (err error) {
+	options := badgerOptions(db.dir, o)
+	if patched, ok := any(options).(patchedOptions); ok {
+		options = patched.WithOnFailure(func(err error) { _ = db.fail(fmt.Errorf("%w: %w", ErrCorrupt, err)) })
+	}
+	db.b, err = badger.OpenManaged(options)
+	return err
+}
+
+// fail makes all transactions fail, and the next Open verify everything. It returns the first failure.
+func (db *DB) fail(err error) error {
+	f := &db.failure
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if first := db.Err(); first != nil {
+		return first
+	}
+	if !db.ro { // before any transaction can see the failure, and end the process
+		err = errors.Join(err, atomicfile.ReplaceFile(filepath.Join(db.dir, suspectName), nil, atomicfile.Sync))
+	}
+	if f.first.Store(&err); f.report != nil {
+		f.report(err)
+	}
+	return err
+}
+
+// reportFailures has a later failure passed to report, or returns the failure if it has happened already.
+func (db *DB) reportFailures(report func(error)) error {
+	db.failure.mu.Lock()
+	defer db.failure.mu.Unlock()
+	db.failure.report = report
+	return db.Err()
+}
+
+// Err returns ErrCorrupt once damage was found, or a compaction could not write a table. From then on all transactions
+// fail, and no compaction completes. The next Open finds out whether the files can still be used.
+func (db *DB) Err() error {
+	if first := db.failure.first.Load(); first != nil {
+		return *first
+	}
+	return nil
+}
+
+// intact reports whether the results that badger has given to t so far can be used. If not, t fails.
+func (t *Txn) intact() bool {
+	t.Fail(t.db.Err())
+	return t.err == nil
+}

@@ -1,0 +1,271 @@
+package table
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+func verifyingLater() Options {
+	o := small()
+	o.VerifyLaterAbove = 1
+	return o
+}
+
+func TestBadgerIsPatched(t *testing.T) {
+	if !Patched() {
+		t.Fatal("badger lacks our patch: run `make patched`, and do not set GOWORK=off")
+	}
+}
+
+// layered returns a closed database with an imported table at the lowest level, and two above it that overwrite and
+// delete some of its rows. It also returns the rows.
+func layered(t *testing.T) (dir string, rows map[string]string) {
+	db := open(t, testenv.FastTempDir(t))
+	for i := range uint64(200) {
+		set(t, db, i+1, fmt.Sprintf("key%03d", i), strings.Repeat("0", 100))
+	}
+	var stream bytes.Buffer
+	view := db.View()
+	err := view.Export(&stream)
+	view.Discard()
+	closed(t, db)
+	dir = filepath.Join(testenv.FastTempDir(t), "db")
+	if _, _, imported := Import(dir, &stream, small()); err != nil || imported != nil {
+		t.Fatal(err, imported)
+	}
+	for layer := 2; layer <= 3; layer++ {
+		db = open(t, dir)
+		tx := db.Update()
+		for i := 0; i < 200; i += layer {
+			if key := fmt.Appendf(nil, "key%03d", i); i%5 == 0 {
+				Extra.Delete(tx, key)
+			} else {
+				Extra.Put(tx, key, bytes.Repeat(fmt.Append(nil, layer), 200))
+			}
+		}
+		if err := tx.Commit(uint64(200+layer), 1); err != nil {
+			t.Fatal(err)
+		}
+		rows = all(db)
+		closed(t, db)
+	}
+	return dir, rows
+}
+
+// rightOrFails checks that reads give the right answers until the transaction fails. It reports whether it has.
+func rightOrFails(t *testing.T, db *DB, rows map[string]string, scan bool) (failed bool) {
+	tx := db.View()
+	defer tx.Discard()
+	if !scan {
+		for i := range 200 {
+			key := fmt.Sprintf("key%03d", i)
+			if got := string(tx.Meta(key)); got != rows[key] && tx.Err() == nil {
+				t.Errorf("%s is %q", key, got)
+			}
+		}
+		return tx.Err() != nil
+	}
+	want := slices.Sorted(maps.Keys(rows))
+	for key, value := range Extra.Scan(tx, nil, nil) {
+		if len(want) == 0 || string(key) != want[0] || string(value) != rows[want[0]] {
+			t.Errorf("the scan has a wrong row %s", key)
+			return true
+		}
+		want = want[1:]
+	}
+	if len(want) > 0 && tx.Err() == nil {
+		t.Errorf("the scan ends before %s", want[0])
+	}
+	return tx.Err() != nil
+}
+
+func copyOf(t *testing.T, source, dir string) {
+	t.Helper()
+	if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(source))); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// flipBit changes a file in place, so that badger sees the change in its mapping.
+func flipBit(t *testing.T, path string, at int) {
+	t.Helper()
+	b := file(t, filepath.Dir(path), filepath.Base(path))
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err == nil {
+		_, err = f.WriteAt([]byte{b[at] ^ 1}, int64(at))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func tableFiles(dir string) []string {
+	names, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
+	return names
+}
+
+// TestDamageIsNeverRead: wherever a table is damaged, before Open or after it, no read finds an old, deleted or missing
+// row. The damage is reported, and the next Open refuses it.
+func TestDamageIsNeverRead(t *testing.T) {
+	source, rows := layered(t)
+	dir, byReads := filepath.Join(testenv.FastTempDir(t), "copy"), 0
+	for _, name := range tableFiles(source) {
+		name = filepath.Base(name)
+		for n, at := 0, len(file(t, source, name))-2; at > 0; n, at = n+1, at-1531 {
+			copyOf(t, source, dir)
+			var reported error
+			o, early := verifyingLater(), n%3 == 0
+			o.Failed = func(err error) { reported = err }
+			if early {
+				flipBit(t, filepath.Join(dir, name), at)
+			}
+			db, err := Open(dir, o)
+			if err != nil && early {
+				continue
+			} else if err != nil || !db.Unverified() {
+				t.Fatal("not opened without verification:", err)
+			}
+			if !early {
+				flipBit(t, filepath.Join(dir, name), at)
+			}
+			if n%4 == 0 {
+				db.walk = walkLimits{seek: 1, record: 1} // the scan seeks and records gaps
+			}
+			if rightOrFails(t, db, rows, n%2 == 0) {
+				byReads++
+			}
+			_ = db.Verify(db.Files()...)
+			closed(t, db)
+			if _, err := Open(dir, o); !errors.Is(reported, ErrCorrupt) || !errors.Is(err, ErrCorrupt) {
+				t.Fatalf("byte %d of %s: %v, then %v", at, name, reported, err)
+			}
+		}
+	}
+	if tables := len(tableFiles(source)); tables != 3 || byReads < 10 {
+		t.Errorf("%d tables, and reads found %d cases of damage", tables, byReads)
+	}
+}
+
+// TestDamagedIndexHidesNoRow: the index of a table, at its end, has the Bloom filter and the first key of each block.
+// badger verifies the index only when it opens the table.
+func TestDamagedIndexHidesNoRow(t *testing.T) {
+	dir, rows := layered(t)
+	db := open(t, dir)
+	defer closed(t, db)
+	for _, path := range tableFiles(dir) {
+		size := len(file(t, dir, filepath.Base(path)))
+		for at := size - 600; at < size; at++ {
+			flipBit(t, path, at)
+		}
+	}
+	rightOrFails(t, db, rows, false)
+}
+
+// TestUnreadableBlockIsAnError: a mapped file that is cut short gives the same fault as a read error of the disk.
+func TestUnreadableBlockIsAnError(t *testing.T) {
+	dir, rows := layered(t)
+	db := open(t, dir)
+	defer abandon(db)
+	if err := os.Truncate(tableFiles(dir)[0], 0); err != nil {
+		t.Fatal(err)
+	}
+	if !rightOrFails(t, db, rows, false) || !errors.Is(db.Err(), ErrCorrupt) {
+		t.Errorf("the database goes on: %v", db.Err())
+	}
+}
+
+// addTables makes badger write tables of level 0 that overlap all others, until the next one starts a compaction.
+func addTables(t *testing.T, dir string, rows map[string]string) {
+	for len(tableFiles(dir)) < 5 {
+		db := open(t, dir)
+		index, _ := db.Applied()
+		rows["key100"] = fmt.Sprint(index)
+		set(t, db, index+1, "key100", rows["key100"])
+		closed(t, db)
+	}
+}
+
+// failedCompaction opens a database, calls harm, and makes badger compact all tables. It checks that the database then
+// fails and keeps these tables.
+func failedCompaction(t *testing.T, dir string, harm func()) {
+	var reported error
+	o := small()
+	o.Failed = func(err error) { reported = err }
+	db, err := Open(dir, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer abandon(db)
+	old := db.Files()
+	harm()
+	for i := range uint64(12) { // more than one memtable
+		set(t, db, 1000+i, "fill", strings.Repeat("f", 100_000))
+	}
+	time.Sleep(time.Minute) // of the simulated clock
+	view := db.View()
+	defer view.Discard()
+	if !errors.Is(view.Err(), ErrCorrupt) || !errors.Is(reported, ErrCorrupt) {
+		t.Errorf("the database goes on: a view has the error %v, and %v was reported", view.Err(), reported)
+	}
+	if now := db.Files(); slices.ContainsFunc(old, func(id uint64) bool { return !slices.Contains(now, id) }) {
+		t.Errorf("the tables %v have replaced %v", now, old)
+	}
+}
+
+// TestCompactionThatCannotCreateATable: a folder has the name of the new table. No row is lost.
+func TestCompactionThatCannotCreateATable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, rows := layered(t)
+		addTables(t, dir, rows)
+		obstacle := filepath.Join(dir, "000007.sst") // the memtable becomes table 6
+		failedCompaction(t, dir, func() {
+			if err := os.Mkdir(obstacle, 0o700); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		db := open(t, dir)
+		defer closed(t, db)
+		if rightOrFails(t, db, rows, true) || isSuspect(dir) {
+			t.Error("the database has not recovered")
+		}
+	})
+}
+
+// TestCompactionOfADamagedBlock: the new tables would lack its rows, and have good checksums.
+func TestCompactionOfADamagedBlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, rows := layered(t)
+		addTables(t, dir, rows)
+		failedCompaction(t, dir, func() { flipBit(t, tableFiles(dir)[0], 10_000) })
+		if _, err := Open(dir, verifyingLater()); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("the next Open: %v", err)
+		}
+	})
+}
+
+func TestDamageIsNotExported(t *testing.T) {
+	dir, _ := layered(t)
+	db := open(t, dir)
+	defer closed(t, db)
+	flipBit(t, tableFiles(dir)[0], 10_000)
+	view := db.View()
+	defer view.Discard()
+	if err := view.Export(io.Discard); !errors.Is(err, ErrCorrupt) {
+		t.Error(err)
+	}
+}
