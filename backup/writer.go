@@ -336,10 +336,7 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 			w.header.Recovery
 	}
 	for _, om := range oms {
-		if h, stream, err = ombackup.Stream(ctx, om, want); err == nil && stream != nil && !h.WithBlocks {
-			stream, err = nil, errors.Join(errors.New("om is of an older version: upgrade it"), stream.Close())
-		}
-		if err == nil {
+		if h, stream, err = ombackup.Stream(ctx, om, want); err == nil {
 			break
 		}
 	}

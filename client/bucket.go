@@ -2,10 +2,8 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -61,12 +59,7 @@ type CreateBucketOptions struct {
 
 // CreateBucket creates a bucket.
 func (c *Client) CreateBucket(ctx context.Context, o CreateBucketOptions) (Bucket, error) {
-	op := newBucketTo(o)
-	resp, err := c.submitOnce(ctx, ompb.New(op))
-	if op.Scheme == SchemeNone && errors.Is(err, ozerr.NotSupported) { // an upgrade of om is not complete
-		op.Scheme = ""
-		resp, err = c.submitOnce(ctx, ompb.New(op))
-	}
+	resp, err := c.submitOnce(ctx, ompb.New(newBucketTo(o)))
 	return bucketFrom(resp.GetBucket()), err
 }
 

@@ -2,10 +2,8 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -46,8 +44,7 @@ type Document struct {
 	Kind    string
 	Content []byte
 	Index   uint64 // raft index of its last change; ignored in a BucketChange
-	// Principals are, for a policy, the ids of the users and roles that it names, by these names. om does not
-	// store them before an upgrade has been finalized.
+	// Principals are, for a policy, the ids of the users and roles that it names, by these names.
 	Principals map[string]string
 }
 
@@ -91,11 +88,6 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 		op.Change = &ompb.SetBucket_Owner{Owner: change.Owner}
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
-	// An upgrade of om is not complete.
-	if d := op.GetDocument(); len(d.GetPrincipals()) > 0 && errors.Is(err, ozerr.NotSupported) {
-		d.Principals = nil
-		resp, err = c.submitOnce(ctx, ompb.New(op))
-	}
 	return bucketFrom(resp.GetBucket()), err
 }
 

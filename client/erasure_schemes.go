@@ -40,7 +40,7 @@ type EncodingReport struct {
 	DefaultScheme string            // of the cluster
 	AutoScheme    string            // what SchemeAuto stands for with the present datanodes
 	ByScheme      map[string]Stored // containers with shards
-	// WaitingFor counts the waiting containers by what they wait for: close, repair, datanodes, upgrade, turn.
+	// WaitingFor counts the waiting containers by what they wait for: close, repair, datanodes, turn.
 	WaitingFor map[string]uint64
 }
 

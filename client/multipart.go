@@ -3,14 +3,12 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -55,8 +53,7 @@ type UploadOptions struct {
 	Protection
 	Encryption *Encryption
 	VersionID  string // as in PutOptions
-	// Initiator is the id of the caller, if other callers create objects for the same owner. om does not
-	// store it before an upgrade has been finalized.
+	// Initiator is the id of the caller, if other callers create objects for the same owner.
 	Initiator string
 }
 
@@ -125,10 +122,6 @@ func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) 
 		op.GatewayChecksum, op.ChecksumAlgorithm, op.ChecksumType = o.ChecksumAlgorithm, "", ""
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
-	if op.Initiator != "" && errors.Is(err, ozerr.NotSupported) { // an upgrade of om is not complete
-		op.Initiator = ""
-		resp, err = c.submitOnce(ctx, ompb.New(op))
-	}
 	return uploadFrom(resp.GetUpload()), err
 }
 
@@ -162,7 +155,7 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 
 // SharePart makes the bytes of from at an offset a part of an upload, without copying them. part has their size and
 // digests, and the number. Neither the object nor the upload may be encrypted. Errors: ozerr.InvalidRequest if the
-// bytes are not whole blocks or have been deleted, and ozerr.NotSupported until an upgrade has been finalized.
+// bytes are not whole blocks or have been deleted.
 func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, offset int64, part Part) (Part, error) {
 	op := &ompb.CommitPart{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID, ExpectedOwner: ref.ExpectedOwner, Shared: true,

@@ -234,8 +234,8 @@ type CopyOptions struct {
 // WeakerThan reports whether the bytes of o survive fewer failures than those of a new object in b. A copy in b must
 // not share them.
 func (o *Object) WeakerThan(b *Bucket) bool {
-	// om converts single replicas if their bucket gets a scheme, except those that earlier builds wrote for this class.
-	converted := o.Bucket.Scheme != "" && o.Bucket.Scheme != SchemeNone && o.Meta.StorageClass != "REDUCED_REDUNDANCY"
+	// om converts single replicas if their bucket gets a scheme.
+	converted := o.Bucket.Scheme != "" && o.Bucket.Scheme != SchemeNone
 	if o.Replication == One && !converted {
 		return b.failures() > 0
 	}

@@ -18,11 +18,11 @@ type Holder struct {
 	Number int
 }
 
-// anyShard is the ShardRange.Want for bytes that are the same in all shards.
+// anyShard is the shardRange.Want for bytes that are the same in all shards.
 const anyShard = -1
 
-// ShardRange is a range of a data shard. The same range of any Scheme.Data other shards is enough to compute it.
-type ShardRange struct {
+// shardRange is a range of a data shard. The same range of any Scheme.Data other shards is enough to compute it.
+type shardRange struct {
 	Scheme  Scheme
 	Holders []Holder // a shard may have none, or several
 	Want    int      // the number of the shard
@@ -33,16 +33,16 @@ type ShardRange struct {
 	Failed func(Holder, error)
 }
 
-// shardAnswer is the result of ShardRange.Read for the holder with an index.
+// shardAnswer is the result of shardRange.Read for the holder with an index.
 type shardAnswer struct {
 	index int
 	chunk *chunk
 	err   error
 }
 
-// shardRead is one call of ReadOrDecode.
+// shardRead is one call of readOrDecode.
 type shardRead struct {
-	ShardRange
+	shardRange
 	c        *Client
 	asked    int          // holders
 	running  map[int]bool // by index of the holder; true: the answer is late
@@ -52,13 +52,13 @@ type shardRead struct {
 	failure  error
 }
 
-// ReadOrDecode fills dst with the range, from its own shard if possible. If that fails or takes longer than
+// readOrDecode fills dst with the range, from its own shard if possible. If that fails or takes longer than
 // Config.HedgeAfter, it also reads other shards. Each call has its own memory, so a late one cannot change dst.
 // The error is BlockNotFound or ChecksumMismatch only if another attempt with these holders is futile.
-func (c *Client) ReadOrDecode(ctx context.Context, r ShardRange, dst []byte) error {
+func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) error {
 	r.Holders = c.bestFirst(r)
 	s := &shardRead{
-		ShardRange: r, c: c, running: map[int]bool{}, got: make([]*chunk, r.Scheme.Shards()),
+		shardRange: r, c: c, running: map[int]bool{}, got: make([]*chunk, r.Scheme.Shards()),
 		answers: make(chan shardAnswer, len(r.Holders)), progress: newSignal(),
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -88,7 +88,7 @@ func (c *Client) ReadOrDecode(ctx context.Context, r ShardRange, dst []byte) err
 
 // bestFirst returns the holders in the order in which to ask them: those of the wanted shard, then the others. Slow
 // ones come last, if the rest are enough.
-func (c *Client) bestFirst(r ShardRange) []Holder {
+func (c *Client) bestFirst(r shardRange) []Holder {
 	slow := func(h Holder) bool { return c.health.isSlow(h.Node.GetId()) }
 	quick := len(slices.DeleteFunc(slices.Clone(r.Holders), slow))
 	rank := func(h Holder) (n int) {

@@ -101,16 +101,16 @@ func (r *StripeReader) readCells(ctx context.Context, holders []Holder, dst []by
 		shard, at, n := stripe.Locate(r.scheme, r.block.GetBlockLength(), off)
 		part := dst[:min(n, uint64(len(dst)))]
 		dst, off = dst[len(part):], off+uint64(len(part))
-		g.Go(func() error { return r.c.ReadOrDecode(ctx, r.rangeOf(holders, shard, at, len(part)), part) })
+		g.Go(func() error { return r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, len(part)), part) })
 	}
 	return g.Wait()
 }
 
 // rangeOf returns n bytes of a piece from offset at on.
-func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) ShardRange {
+func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) shardRange {
 	length := stripe.PieceLength(r.scheme, r.block.GetBlockLength())
 	p := piece{block: &commonpb.Block{BlockLength: length}, from: at, to: at + uint64(n)}
-	return ShardRange{
+	return shardRange{
 		Scheme: r.scheme, Holders: holders, Want: shard, Room: p.payloadRoom(), Failed: r.failed,
 		Read: func(ctx context.Context, h Holder, buf []byte) ([]byte, error) {
 			return r.readPiece(ctx, h, length, at, n, buf)
@@ -159,7 +159,7 @@ func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
 		}
 		return b, err
 	}
-	if err := r.c.ReadOrDecode(ctx, in, trailer); err != nil {
+	if err := r.c.readOrDecode(ctx, in, trailer); err != nil {
 		return nil, err
 	}
 	r.sums, _ = stripe.ParseTrailer(trailer, length, crc)

@@ -68,7 +68,7 @@ func (w *stripeWorld) Submit(ctx context.Context, req *ompb.Request) (*ompb.Resp
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		scheme := Scheme{Data: len(w.nodes) - len(op.ExcludeNodes) - 2, Parity: 2}
-		if op.Body == ompb.AllocateBlocks_SMALL || scheme.Data < 2 {
+		if op.Small || scheme.Data < 2 {
 			scheme = Scheme{}
 		}
 		w.factor = max(scheme.Shards(), 3)

@@ -144,10 +144,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 	op := &ompb.AllocateBlocks{
 		Count: uint32(count), Replication: kind.Replication, Scheme: kind.Scheme, FixedScheme: kind.fixed,
 		ExcludeNodes: nodes, ExcludeContainers: p.c.health.closed.keys(),
-		ExcludesFullNodes: slices.ContainsFunc(nodes, p.c.health.full.has), Body: ompb.AllocateBlocks_LARGE,
-	}
-	if kind.small {
-		op.Body = ompb.AllocateBlocks_SMALL
+		ExcludesFullNodes: slices.ContainsFunc(nodes, p.c.health.full.has), Small: kind.small,
 	}
 	if len(nodes) > 0 {
 		short, cancel := context.WithTimeout(ctx, excludeTimeout)

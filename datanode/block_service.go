@@ -2,7 +2,6 @@ package datanode
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
@@ -57,9 +56,6 @@ func (s *Server) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r
 	if err = s.guard.allow(ctx, req.GetToken(), blocktoken.Use{Block: req.GetBlock()}); err == nil {
 		r, err = s.set.Read(ctx, req, mem)
 	}
-	if errors.Is(err, ozerr.ContainerNotFound) && req.GetShard() == 0 {
-		r, err = s.readOld(ctx, req, err)
-	}
 	span.SetInt("bytes", len(r.Payload))
 	span.End(err)
 	s.metrics.count(s.metrics.reads, len(r.Payload), start, err)
@@ -83,12 +79,6 @@ func (s *Server) register(r *rpc.Server) {
 	})
 	rpc.Bulk(r, "dn.Read", s.readRemote)
 	rpc.Unary(r, "dn.ListBlocks", s.ListBlocks)
-	rpc.Bulk(r, "dn.ReadShard", func(
-		ctx context.Context, req *dnpb.ReadShardRequest, _ []byte,
-	) (*dnpb.ReadShardResponse, rpc.Payload, error) {
-		data, err := s.ReadShard(ctx, req, nil) // the request names the shard, so any datanode may answer
-		return &dnpb.ReadShardResponse{}, rpc.Payload{Bytes: data}, err
-	})
 }
 
 // ListBlocks returns a page of a container's committed blocks.
@@ -100,11 +90,7 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	if err := s.guard.allow(ctx, req.GetToken(), use); err != nil {
 		return nil, err
 	}
-	resp, err := s.set.List(req)
-	if old := s.set.OldShards(req.GetContainer()); err != nil && req.GetShard() == 0 && len(old) > 0 {
-		return old[0].List(req), nil
-	}
-	return resp, err
+	return s.set.List(req)
 }
 
 // checkNode refuses a call for another datanode. A client may know an address that belonged

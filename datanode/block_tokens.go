@@ -8,7 +8,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/blocktoken"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -86,16 +85,4 @@ func (g *guard) allowWrite(ctx context.Context, req *dnpb.WriteRequest, n int) e
 	}
 	return g.allow(ctx, req.GetToken(), blocktoken.Use{Block: req.GetBlock(), Write: true,
 		Length: max(length, req.GetBlockLength())})
-}
-
-// ownTokenLife is how long the tokens of sign are valid. Each call gets a new one.
-const ownTokenLife = 5 * time.Minute
-
-// sign returns a token with which a datanode reads the old shards of a container at others. It is nil in
-// open mode, and before om has sent a key.
-func (g *guard) sign(container uint64, node string) []byte {
-	if g == nil || g.keys.Minter() == nil {
-		return nil
-	}
-	return g.keys.Minter().Read(&commonpb.BlockID{Container: container}, node, g.now().Add(ownTokenLife))
 }

@@ -194,7 +194,6 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	l.mu.Unlock()
 	reports, now, full := l.s.set.Reports(since)
 	var replicas, shards []*dnpb.ContainerReport
-	var old []*dnpb.ShardReport
 	if foreign {
 		reports, full = nil, false // om ignores them
 	}
@@ -205,14 +204,11 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 			shards = append(shards, r)
 		}
 	}
-	if full {
-		old = l.s.set.OldShardReports()
-	}
 	l.sent++
 	latest := l.s.latest.get()
 	comparing, term := l.s.compare.progress() // before the bad blocks, which hold its results
 	hb := &dnpb.Heartbeat{
-		Process: l.process, Sequence: l.sent, Level: dnpb.Level, Shards: shards, OldShards: old,
+		Process: l.process, Sequence: l.sent, Shards: shards,
 		DoneOrders: done, FailedOrders: fails, BadBlocks: l.s.bad.next(),
 		Node: node, ClusterId: l.s.cluster(), Version: version.Get().Version,
 		FullReport: full, Containers: replicas, Disks: l.s.set.Disks(), Copying: l.s.orders.copying(),

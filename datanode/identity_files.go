@@ -10,10 +10,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 )
 
-// copySuffix names the copy of an id file. The file itself is plain text, which every
-// version reads. The copy ends in a checksum, so it reveals a damaged file and restores it.
-// Older versions ignore it. This matters because a single wrong bit gives another valid
-// UUID, and under another id om would not know the datanode's blocks.
+// copySuffix names the copy of an id file. The file itself is plain text. The copy ends in a checksum, so it reveals a
+// damaged file and restores it. This matters because a single wrong bit gives another valid UUID, and under another id
+// om would not know the datanode's blocks.
 const copySuffix = ".copy"
 
 // remedy is how an operator repairs an id file.
@@ -89,8 +88,7 @@ func (id *identity) put(dir, name, content string) error {
 	return vfs.WriteFile(id.fs, path.Join(dir, name), []byte(content))
 }
 
-// restoreCopies writes missing or damaged copies, as in a directory of an earlier version.
-// The datanode works without them.
+// restoreCopies writes missing or damaged copies. The datanode works without them.
 func (id *identity) restoreCopies(dir string) {
 	for _, name := range copiedFiles {
 		text, err := id.read(dir, name)

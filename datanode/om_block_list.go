@@ -131,5 +131,5 @@ func (s *Server) storedBlocks(id store.LogID, after, last uint64) (map[uint64]st
 // isMember reports whether this datanode's replica or shard is one of those of which the container consists.
 func (s *Server) isMember(c *ompb.ContainerInfo, shard dnpb.Shard) bool {
 	i := slices.Index(c.GetNodes(), s.id.node)
-	return i >= 0 && c.GetEncoding().GetEpoch() == 0 && c.Stripes().Shard(i) == shard
+	return i >= 0 && c.Stripes().Shard(i) == shard
 }

@@ -126,8 +126,6 @@ func (o *orders) do(ctx context.Context, order *dnpb.Order) error {
 		return o.remove(ctx, order.GetId(), logOf(what.DeleteContainer))
 	case *dnpb.Order_ReconcileContainer:
 		return o.reconcile(ctx, what.ReconcileContainer)
-	case *dnpb.Order_DeleteShard:
-		return o.removeOld(ctx, what.DeleteShard)
 	default:
 		return ozerr.New(ozerr.NotSupported, "order %d of a kind that this version doesn't know", order.GetId())
 	}

@@ -172,8 +172,7 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 // page.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
-	converts := page.GetContainer().GetEncoding().GetEpoch() != 0 ||
-		page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
+	converts := page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
 	stored := r.repair.Blocks(after, last)
 	fenced := page.GetContainer().GetFenced()
 	g, gctx := errgroup.WithContext(ctx)

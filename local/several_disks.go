@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -65,13 +64,10 @@ func (c *Cluster) startOnDisks(ctx context.Context) error {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	// Metadata of an older version does not support this.
-	if err := c.replicateOldBuckets(ctx); errors.Is(err, ozerr.NotSupported) {
-		c.opts.Log.Error().Err(err).Msg(`old buckets keep one copy until "ozone sh bucket set-replication-config"`)
-	} else if err != nil {
+	if err := c.replicateOldBuckets(ctx); err != nil {
 		return err
 	}
-	set.DropOldOMs()
+	set.DropOldOM()
 	c.background(s.watch)
 	return nil
 }

@@ -131,6 +131,7 @@ func (s *Server) backupHeartbeat(ctx context.Context, t *leaderState) error {
 	hb := &dnpb.Heartbeat{
 		Node:      &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: t.backup.address},
 		ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery, FullReport: true, Containers: t.backup.reports,
+		ReportedTerm: t.term,
 	}
 	for _, o := range t.orders.Pending(ompb.BackupNode, time.Now(), 1000) {
 		if o.GetDeleteBlocks() != nil {

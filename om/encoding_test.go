@@ -20,9 +20,16 @@ func nodeNamed(all []*fakeNode, id string) *fakeNode {
 	return all[slices.IndexFunc(all, func(n *fakeNode) bool { return n.beat.Node.Id == id })]
 }
 
+type bodySize int
+
+const (
+	smallBody bodySize = iota
+	largeBody
+)
+
 // stripeLease asks for a block of a large or a small object with the scheme auto.
-func stripeLease(t *testing.T, s *Server, body ompb.AllocateBlocks_Body, exclude ...string) (*ompb.BlockLease, error) {
-	resp, err := s.Submit(testContext(t), ompb.New(&ompb.AllocateBlocks{Replication: "THREE", Scheme: "auto", Body: body,
+func stripeLease(t *testing.T, s *Server, body bodySize, exclude ...string) (*ompb.BlockLease, error) {
+	resp, err := s.Submit(testContext(t), ompb.New(&ompb.AllocateBlocks{Replication: "THREE", Scheme: "auto", Small: body == smallBody,
 		ExcludeNodes: exclude}))
 	if err != nil {
 		return nil, err
@@ -32,12 +39,12 @@ func stripeLease(t *testing.T, s *Server, body ompb.AllocateBlocks_Body, exclude
 
 // TestStripesNarrow: missing and full datanodes cost data shards, never parity.
 func TestStripesNarrow(t *testing.T) {
-	const large, small = ompb.AllocateBlocks_LARGE, ompb.AllocateBlocks_SMALL
+	const large, small = largeBody, smallBody
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)
 	t.Cleanup(func() { closeServer(t, s) })
 	all := startNodes(t, s, 6)
-	want := func(scheme string, nodes, least int, body ompb.AllocateBlocks_Body, exclude ...string) {
+	want := func(scheme string, nodes, least int, body bodySize, exclude ...string) {
 		t.Helper()
 		l, err := stripeLease(t, s, body, exclude...)
 		if err != nil || !strings.Contains(ompb.SchemeOf(l.Encoding).String(), scheme) || len(l.Replicas) != nodes ||
@@ -54,7 +61,7 @@ func TestStripesNarrow(t *testing.T) {
 	}
 	refused := func() {
 		t.Helper()
-		for _, body := range []ompb.AllocateBlocks_Body{large, small} {
+		for _, body := range []bodySize{large, small} {
 			if l, err := stripeLease(t, s, body); !errors.Is(err, ozerr.DiskFull) {
 				t.Fatalf("%v, %v; want that the disks are full", l, err)
 			}
@@ -62,7 +69,6 @@ func TestStripesNarrow(t *testing.T) {
 	}
 	want("4-2", 6, 5, large)
 	want("none", 3, 2, small)
-	want("none", 3, 2, ompb.AllocateBlocks_UNKNOWN) // an older gateway
 	want("3-2", 5, 4, large, "dn1")
 	want("none", 2, 2, large, "dn1", "dn2", "dn3", "dn4") // failed disks alone are a reason for two copies
 	fill(all[:2]...)
@@ -79,12 +85,6 @@ func TestStripesNarrow(t *testing.T) {
 	want("1-3", 4, 2, large)
 	fill(all[5])
 	refused()
-
-	all = startNodes(t, s, 9)
-	all[0].beat = proto.CloneOf(all[0].beat)
-	all[0].beat.Level = 1 // it would store a piece as a replica
-	all[0].heartbeat()
-	want("none", 3, 2, large)
 }
 
 func TestOpenContainersUseAllDisks(t *testing.T) {
@@ -93,7 +93,7 @@ func TestOpenContainersUseAllDisks(t *testing.T) {
 	t.Cleanup(func() { closeServer(t, s) })
 	startNodes(t, s, 24)
 	used := map[string]bool{}
-	op := &ompb.AllocateBlocks{Count: 200, Scheme: "rs-4-2-1024k", Body: ompb.AllocateBlocks_LARGE}
+	op := &ompb.AllocateBlocks{Count: 200, Scheme: "rs-4-2-1024k"}
 	for _, l := range submit(t, s, ompb.New(op)).GetLeases().GetLeases() {
 		for _, n := range l.Replicas {
 			used[n.Id] = true
@@ -113,7 +113,7 @@ func encodedServer(t *testing.T) (*Server, []*fakeNode, *clock, *ompb.ContainerI
 	t.Cleanup(func() { closeServer(t, s) })
 	all, ref := startNodes(t, s, 4), makeBucket(t, s)
 	submit(t, s, setScheme(ref, "", "auto"))
-	op := &ompb.AllocateBlocks{Count: 3, Replication: "THREE", Body: ompb.AllocateBlocks_LARGE}
+	op := &ompb.AllocateBlocks{Count: 3, Replication: "THREE"}
 	blocks := submit(t, s, ompb.New(op)).GetLeases().GetLeases()
 	id := blocks[0].Id.Container
 	for i, n := range blocks[0].Replicas {
@@ -188,7 +188,7 @@ func TestFailedDisksAreNotFull(t *testing.T) {
 	}
 	all := startNodes(t, s, 3)
 	fail(all[0])
-	if l, err := stripeLease(t, s, ompb.AllocateBlocks_SMALL); err != nil || len(l.Replicas) != 2 {
+	if l, err := stripeLease(t, s, smallBody); err != nil || len(l.Replicas) != 2 {
 		t.Errorf("with two of three disks: %v, %v", l, err)
 	}
 	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
@@ -204,7 +204,7 @@ func TestContainersCloseWhenMoreParityIsWanted(t *testing.T) {
 	t.Cleanup(func() { closeServer(t, s) })
 	startNodes(t, s, 6)
 	containers := func() (ids []uint64) {
-		for _, body := range []ompb.AllocateBlocks_Body{ompb.AllocateBlocks_SMALL, ompb.AllocateBlocks_LARGE} {
+		for _, body := range []bodySize{smallBody, largeBody} {
 			l, err := stripeLease(t, s, body)
 			if err != nil {
 				t.Fatal(err)
@@ -218,11 +218,10 @@ func TestContainersCloseWhenMoreParityIsWanted(t *testing.T) {
 	all := startNodes(t, s, 9)
 	after := containers()
 	until(t, all, "the old containers close", func() bool { return !slices.ContainsFunc(before, isOpen) })
-	old, err := stripeLease(t, s, ompb.AllocateBlocks_UNKNOWN)
-	if err := errors.Join(err, s.currentTerm().blocks.CloseContainers(testContext(t))); err != nil {
+	if err := s.currentTerm().blocks.CloseContainers(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	if !isOpen(after[0]) || !isOpen(after[1]) || !isOpen(old.Id.Container) {
-		t.Error("a new container has closed, or that of a gateway that cannot write stripes")
+	if !isOpen(after[0]) || !isOpen(after[1]) {
+		t.Error("a new container has closed")
 	}
 }

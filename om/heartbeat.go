@@ -91,8 +91,7 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	for _, b := range hb.BadBlocks {
 		s.badBlock(t, hb.Node.Id, b)
 	}
-	t.repair.ReportCompared(hb.Node.Id,
-		!hb.Comparing && !response.WantFullReport && (hb.ReportedTerm == t.term || hb.ReportedTerm == 0))
+	t.repair.ReportCompared(hb.Node.Id, !hb.Comparing && !response.WantFullReport && hb.ReportedTerm == t.term)
 	response.Orders = t.orders.Pending(hb.Node.Id, time.Now(), maxOrders)
 	t.tokens.SignOrders(response.Orders)
 	response.TokenKeys, err = s.tokenKeys.Valid()

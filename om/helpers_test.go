@@ -126,7 +126,7 @@ type fakeNode struct {
 func newNode(t testing.TB, s *Server, id string) *fakeNode {
 	return &fakeNode{t: t, s: s, beat: &dnpb.Heartbeat{
 		Node:     &commonpb.Node{Id: id, Host: id, Address: id + ":9859"},
-		Capacity: 10 << 30, Used: 1 << 30, Remaining: 9 << 30, Version: "test", FullReport: true, Level: dnpb.Level,
+		Capacity: 10 << 30, Used: 1 << 30, Remaining: 9 << 30, Version: "test", FullReport: true,
 		Disks: []*dnpb.Disk{{Path: "/data", Capacity: 10 << 30, Used: 1 << 30, Remaining: 9 << 30}},
 	}}
 }
@@ -139,6 +139,7 @@ func (n *fakeNode) heartbeat() *dnpb.HeartbeatResponse {
 		n.t.Fatalf("heartbeat of %s: %v", n.beat.Node.Id, err)
 	}
 	n.beat.ClusterId, n.beat.DoneOrders, n.beat.FailedOrders = response.ClusterId, nil, nil
+	n.beat.ReportedTerm = response.Term
 	for _, o := range response.Orders {
 		n.taken = append(n.taken, o)
 		if n.lazy {

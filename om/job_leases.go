@@ -34,7 +34,7 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 	}
 	lease, err := t.jobs.Lease(time.Now(), req)
 	if req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0 && !s.backupNeeds().GetContinuous() {
-		// If this fails, as it does before an upgrade is finalized, the next renewal tries again.
+		// If this fails, the next renewal tries again.
 		_, _ = s.node.Change(ctx, ompb.New(&ompb.ExpectBackup{Continuous: true}))
 	}
 	return &ompb.Response{Result: &ompb.Response_JobLease{JobLease: lease}}, err

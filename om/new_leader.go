@@ -2,7 +2,6 @@ package om
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -148,9 +147,6 @@ func (s *Server) skipIDs(ctx context.Context, term uint64) error {
 		return err
 	}
 	_, err = s.node.Change(ctx, ompb.New(&ompb.SkipIDs{To: term}))
-	if errors.Is(err, ozerr.NotSupported) { // during an upgrade
-		return nil
-	}
 	return err
 }
 

@@ -109,7 +109,6 @@ func describeWait(reason string) string {
 	return cmp.Or(map[string]string{
 		"close":     "until full or closed",
 		"datanodes": "for more healthy datanodes with space",
-		"upgrade":   "until the upgrade is finalized",
 		"turn":      "for the conversion",
 	}[reason], "for "+reason)
 }

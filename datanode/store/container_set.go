@@ -83,11 +83,10 @@ type Set struct {
 	mu        sync.RWMutex
 	locked    map[uint64]chan struct{} // ids that are being created or removed; closed when done
 	byID      map[LogID]*container
-	gone      map[LogID]bool         // ids that must not be created: removed, or closed before they were here
-	building  map[LogID]*container   // replicas that are being created by a repair
-	spares    map[LogID][]*disk      // disks with an unused second log of a container
-	old       map[uint64][]*OldShard // by container; the lists are replaced, never changed
-	removedAt uint64                 // the clock when a container was last removed
+	gone      map[LogID]bool       // ids that must not be created: removed, or closed before they were here
+	building  map[LogID]*container // replicas that are being created by a repair
+	spares    map[LogID][]*disk    // disks with an unused second log of a container
+	removedAt uint64               // the clock when a container was last removed
 	closed    bool
 }
 
@@ -99,7 +98,6 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 		opt: opt, clock: new(atomic.Uint64), checkSoon: make(chan struct{}, 1),
 		locked: map[uint64]chan struct{}{}, byID: map[LogID]*container{}, gone: map[LogID]bool{},
 		building: map[LogID]*container{}, spares: map[LogID][]*disk{},
-		old: map[uint64][]*OldShard{},
 	}
 	s.clock.Store(1) // 0 asks Reports for everything
 	for _, d := range disks {
@@ -151,7 +149,7 @@ func (s *Set) Close(ctx context.Context) error {
 		if err := d.responds(); err != nil {
 			return err
 		}
-		err := d.do(ctx, func() error { return errors.Join(stopAll(ctx, d, all), s.closeOldShards(d)) })
+		err := d.do(ctx, func() error { return stopAll(ctx, d, all) })
 		return cmp.Or(err, d.waitIdle(ctx))
 	})
 }

@@ -22,10 +22,7 @@ func (s *Set) openDisk(d *disk) error {
 	for id, has := range all {
 		g.Go(func() error { return s.openOne(id, d, has) })
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return s.openOldShards(d)
+	return g.Wait()
 }
 
 func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {

@@ -38,8 +38,7 @@ func (s *Set) create(ctx context.Context, id LogID) (c *container, err error) {
 // diskFor returns the disk for a new container, or why it cannot be created.
 func (s *Set) diskFor(id LogID) (*disk, error) {
 	s.mu.RLock()
-	gone := s.gone[id] || s.gone[LogID{Container: id.Container}] || s.building[id] != nil ||
-		len(s.old[id.Container]) > 0
+	gone := s.gone[id] || s.gone[LogID{Container: id.Container}] || s.building[id] != nil
 	s.mu.RUnlock()
 	if gone {
 		return nil, ozerr.New(ozerr.ContainerClosed, "%v is closed", id)

@@ -14,7 +14,6 @@
 //	containers/ID.new  an unfinished new log; removed at start
 //	containers/ID.aside a spare: the unused log of a container that is on two disks
 //	containers/ID-K-M-NUMBER.*     the same files for a shard of the scheme K+M
-//	encoded/ID-EPOCH-NUMBER.shard  an old shard, see package shardfile
 //
 // Checkpoint, version 1, little-endian:
 //

@@ -66,9 +66,6 @@ func (s *Set) Disks() []*dnpb.Disk {
 		r := c.report()
 		used[c.disk] += max(r.UsedBytes, r.DiskBytes)
 	}
-	for _, sh := range s.allOldShards() {
-		used[sh.disk] += sh.size
-	}
 	out := make([]*dnpb.Disk, len(s.disks))
 	for i, d := range s.disks {
 		out[i] = d.report(used[d])

@@ -56,7 +56,7 @@ func Newest(dir string) (c Chain, err error) {
 	if err == nil {
 		c.Last, err = readHeaderOf(files[len(files)-1])
 	}
-	if errors.Is(err, ErrDamaged) || (err == nil && c.Last.Term == 0) {
+	if errors.Is(err, ErrDamaged) {
 		return c, ErrNeedsBase
 	}
 	return c, err

@@ -65,7 +65,7 @@ func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
 	if err != nil || first.GetId() == "" {
 		return "", h, err
 	}
-	if want.Term > 0 && first.GetId() != changesID { // an older om answers with a base
+	if want.Term > 0 && first.GetId() != changesID { // om no longer has the changes
 		return "", h, ErrNeedsBase
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {

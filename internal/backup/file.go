@@ -51,7 +51,7 @@ type Header struct {
 	Time    time.Time // when the backup was begun
 	// Recovery is the id of the last recovery of the metadata, 0 if there was none.
 	Recovery uint64
-	Term     uint64 // raft term of Index; 0 in backups of older versions, which cannot be continued
+	Term     uint64 // raft term of Index
 	After    uint64 // for changes: the Index of the file that they continue
 	Secure   bool   // its secrets are encrypted with a key that the backup does not contain
 	// The stream begins with a list of blocks (see BlockWriter). Such a backup is never stored as it is.

@@ -18,29 +18,26 @@ import (
 
 func newID() string { return strings.ToLower(rand.Text()[:10]) }
 
-// create gives labels to the disks of a new store, of one that had a single folder, or of one from a build that ran an
-// om on each of several disks. It can be interrupted at any time: builds without labels refuse the folders from the
-// first step on, the first complete label decides, and the old oms are deleted only afterwards (see DropOldOMs).
+// create gives labels to the disks of a new store, or of one that had a single folder. It can be interrupted at any
+// time: a server with one folder refuses the folders from the first step on, the first complete label decides, and the
+// old om is deleted only afterwards (see DropOldOM).
 func (s *Set) create(ctx context.Context) error {
-	disks, absent, err := s.founders()
-	if err != nil {
+	disks := s.all()
+	if err := checkInitialDisks(disks); err != nil {
 		return err
 	}
-	newest, err := s.newestOM(disks)
+	om, err := findOM(disks)
 	if err != nil {
 		return err
 	}
 	now := state{Store: newID()}
-	for _, d := range disks { // an attempt before may have got as far as a label on a disk that is absent now
+	for _, d := range disks { // an attempt before may have got as far as a label
 		now.Store, now.Cluster = cmp.Or(d.label.Store, now.Store), cmp.Or(now.Cluster, d.cluster)
 		s.auth.meet(d.label)
 	}
 	for _, d := range disks {
 		d.label = label{Disk: newID(), Reserved: d.label.Reserved, state: state{Store: now.Store}}
 		now.Members = append(now.Members, s.describe(d, Member{ID: d.label.Disk}))
-	}
-	for _, path := range absent {
-		now.Members = append(now.Members, Member{ID: newID(), Path: path, Lost: &version{}})
 	}
 	s.auth.state, s.auth.open = now, true
 	if err := s.prepare(ctx, disks); err != nil {
@@ -55,21 +52,12 @@ func (s *Set) create(ctx context.Context) error {
 	if err := onAll(ctx, s.o.patience, disks, (*Disk).eraseJournal); err != nil {
 		return err
 	}
-	return s.beginJournal(ctx, disks, newest)
+	return s.beginJournal(ctx, disks, om)
 }
 
-// founders returns the disks with which a store gets its labels, and the paths of those that will be missing. Only a
-// store that was on several disks before can do without some.
-func (s *Set) founders() (disks []*Disk, absent []string, err error) {
-	listed := 0
-	for _, d := range s.answering() {
-		listed = max(listed, strings.Count(d.oldList, "\n"))
-	}
-	if n := len(s.all()); n < listed {
-		return nil, nil, ozerr.New(ozerr.InvalidRequest, "this store has %d disks, but %d folders are named. "+
-			"Name all of them at the first start of this version, also those of lost disks", listed, n)
-	}
-	for _, d := range s.all() {
+// checkInitialDisks returns an error unless a store can get its labels on all these disks.
+func checkInitialDisks(disks []*Disk) error {
+	for _, d := range disks {
 		err := d.Trouble()
 		if err == nil && d.blank() && !d.markedNew {
 			err = d.unmounted
@@ -77,74 +65,43 @@ func (s *Set) founders() (disks []*Disk, absent []string, err error) {
 		if err == nil {
 			err = cmp.Or(d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
 		}
-		switch {
-		case listed > 0 && (err != nil || d.blank()):
-			absent = append(absent, d.Path)
-		case err != nil:
-			return nil, nil, ozerr.New(ozerr.Unavailable, "a new store needs all its disks, but %s cannot be used: %v",
+		if err != nil {
+			return ozerr.New(ozerr.Unavailable, "a new store needs all its disks, but %s cannot be used: %v",
 				d.Path, err)
-		default:
-			disks = append(disks, d)
 		}
 	}
-	return disks, absent, nil
+	return nil
 }
 
-// oldCopy is the state of a stopped om.
-type oldCopy struct {
-	dir string
-	raftnode.Position
-}
-
-// newestOM returns the directory of the om that has every acknowledged change, "" for a new store.
-func (s *Set) newestOM(disks []*Disk) (string, error) {
-	var copies []oldCopy
-	var failed error
+// findOM returns the directory of the om of a store that had a single folder or was restored, "" for a new store.
+func findOM(disks []*Disk) (string, error) {
+	var dirs []string
 	for _, d := range disks {
-		if dir := filepath.Join(d.Path, oldOM); d.hasOM {
-			at, err := raftnode.Inspect(dir)
-			if failed = errors.Join(failed, err); err == nil {
-				copies = append(copies, oldCopy{dir, at})
-			}
+		if d.hasOM {
+			dirs = append(dirs, filepath.Join(d.Path, oldOM))
 		}
 	}
-	if len(copies) == 0 {
-		if slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() }) || len(disks) < len(s.all()) {
-			return "", errors.Join(ozerr.New(ozerr.Unavailable, "the disks with the metadata of this store are "+
-				"missing. Mount them, then start again. If they are lost for good, see docs/one-server.md"), failed)
-		}
-		return "", nil
+	switch {
+	case len(dirs) > 1:
+		return "", ozerr.New(ozerr.InvalidRequest, "each of %s has metadata. Move away all but the right one, "+
+			"then start again", strings.Join(dirs, " "))
+	case len(dirs) == 1:
+		return dirs[0], checkOnlyOM(dirs[0])
+	case slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() }):
+		return "", ozerr.New(ozerr.Unavailable, "the disks with the metadata of this store are missing. "+
+			"Mount them, then start again. If they are lost for good, see docs/one-server.md")
 	}
-	if !hasEveryChange(copies) {
-		return "", errors.Join(ozerr.New(ozerr.Unavailable, "half or more of the copies of the metadata are missing. "+
-			"Mount their disks, then start again. Only if they are lost for good, run: ozone admin om recover --dir %s",
-			copies[0].dir), failed)
-	}
-	for _, c := range copies {
-		if c.Identity != copies[0].Identity && c.Cluster != "" { // it may have changes that the newest lacks
-			why := errors.New("the store went on with the metadata that was recovered in " + copies[0].dir)
-			aside, err := raftnode.QuarantineState(c.dir, why, time.Now())
-			if err != nil {
-				return "", err
-			}
-			s.o.Log.Warn().Str("moved_to", aside).Msg(why.Error())
-		}
-	}
-	return copies[0].dir, nil
+	return "", nil
 }
 
-// hasEveryChange sorts the copies, the newest first, and reports whether they could elect that one as their leader.
-func hasEveryChange(copies []oldCopy) bool {
-	slices.SortFunc(copies, func(a, b oldCopy) int {
-		return cmp.Or(cmp.Compare(b.Recovery, a.Recovery), cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index))
-	})
-	newest, members := copies[0], 0
-	for _, c := range copies {
-		if c.Recovery == newest.Recovery && slices.Contains(newest.Voters, c.ID) {
-			members++
-		}
+// checkOnlyOM returns an error if the om in dir is one of a group, and so may lack acknowledged changes.
+func checkOnlyOM(dir string) error {
+	at, err := raftnode.Inspect(dir)
+	if err == nil && !slices.Equal(at.Voters, []string{at.ID}) {
+		return ozerr.New(ozerr.InvalidRequest, "the metadata in %s belongs to several oms. To continue without the "+
+			"others, run: ozone admin om recover --dir %[1]s", dir)
 	}
-	return 2*members > len(newest.Voters)
+	return err
 }
 
 // firstBase writes a base before there is a label that names the copies.
@@ -199,8 +156,8 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 	return s.beginJournal(ctx, disks, dir)
 }
 
-// DropOldOMs deletes the states of oms that the journal has replaced. Call it after a complete start.
-func (s *Set) DropOldOMs() {
+// DropOldOM deletes the state of the om that the journal has replaced. Call it after a complete start.
+func (s *Set) DropOldOM() {
 	for _, d := range s.InUse() {
 		if d.hasOM {
 			d.start(func() {

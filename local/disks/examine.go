@@ -18,8 +18,7 @@ import (
 
 // Names in a folder, besides the label, the journal and the keys.
 const (
-	// ListFile keeps a server with one folder, and builds without labels, from using the folder. In those builds
-	// it listed the folders of the store.
+	// ListFile keeps a server with one folder from using the folder.
 	ListFile = "folders"
 	// NewFile is an empty file that an operator creates, to say that an empty folder may be filled.
 	NewFile = "new"
@@ -29,15 +28,14 @@ const (
 	firstDir     = "datanode-1"
 )
 
-// listHead begins the ListFile of this build.
-const listHead = "(see-the-labels)\n"
+// listText is the content of the ListFile.
+const listText = "This folder is one of several disks of a store.\n"
 
 // contents is what a folder had when it was examined.
 type contents struct {
 	label         label  // zero if there is none, or if it is damaged
 	cluster, node string // of its datanode
 	hasOM         bool   // it has the state of an om with a log of its own
-	oldList       string // the folders of the store, as a build without labels has listed them
 	keys          map[string][]byte
 	markedNew     bool
 	others        []string // names of its entries, unless a store on several disks has written to it
@@ -158,8 +156,7 @@ func (d *Disk) read() (err error) {
 	file, _ := read(labelFile)
 	d.label, _ = parseLabel(file)
 	file, _ = read(ListFile)
-	d.oldList = strings.TrimPrefix(string(file), listHead)
-	if d.label.Store != "" || strings.HasPrefix(string(file), listHead) {
+	if d.label.Store != "" || string(file) == listText {
 		d.others = nil
 	}
 	d.keys = map[string][]byte{}

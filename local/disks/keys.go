@@ -84,8 +84,8 @@ func (s *Set) furnish(d *Disk) error {
 		return err
 	}
 	// The ListFile comes first, because it shows that the other files are the store's.
-	if list, _ := d.root.ReadFile(ListFile); !bytes.HasPrefix(list, []byte(listHead)) {
-		if err := replaceFile(d.root, ListFile, []byte(listHead+d.oldList)); err != nil {
+	if list, _ := d.root.ReadFile(ListFile); string(list) != listText {
+		if err := replaceFile(d.root, ListFile, []byte(listText)); err != nil {
 			return err
 		}
 	}

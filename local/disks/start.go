@@ -27,8 +27,7 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 		err = s.resume(ctx, labelled)
 	}
 	if err == nil {
-		s.grown = slices.ContainsFunc(s.InUse(), func(d *Disk) bool { return d.hasOM }) &&
-			!slices.ContainsFunc(s.InUse(), func(d *Disk) bool { return d.oldList != "" })
+		s.grown = slices.ContainsFunc(s.InUse(), func(d *Disk) bool { return d.hasOM })
 		err = s.tend(ctx)
 	}
 	if errors.Is(err, dirlock.ErrInUse) {

@@ -41,7 +41,6 @@ type openContainer struct {
 	nodes  []*commonpb.Node
 	used   uint64 // bytes committed in this term; heartbeats may report more
 	leased uint64 // blocks, to spread the load
-	plain  bool   // its last writer could not write stripes
 }
 
 func newAllocator(cfg *Config, view *fleet.View, nodes *fleet.Registry, ids *ids.Range,
@@ -50,10 +49,10 @@ func newAllocator(cfg *Config, view *fleet.View, nodes *fleet.Registry, ids *ids
 		open: map[uint64]*openContainer{}}
 }
 
-func (a *allocator) add(c *ompb.ContainerInfo, nodes []*commonpb.Node, plain bool) {
+func (a *allocator) add(c *ompb.ContainerInfo, nodes []*commonpb.Node) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.open[c.Id] = &openContainer{info: c, nodes: nodes, plain: plain}
+	a.open[c.Id] = &openContainer{info: c, nodes: nodes}
 }
 
 // remove removes a container and returns it, nil if it is not open.
@@ -97,10 +96,9 @@ type allocRequest struct {
 	excludesFull       bool // some of these are only full
 	excludedContainers []uint64
 
-	stripes bool        // the writer and all servers support them
-	small   bool        // the blocks are small ones
-	wanted  ompb.Scheme // what the scheme stands for; zero: replicas
-	layout  ompb.Scheme // what is possible now
+	small  bool        // the blocks are small ones
+	wanted ompb.Scheme // what the scheme stands for; zero: replicas
+	layout ompb.Scheme // what is possible now
 }
 
 func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
@@ -184,7 +182,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	out := &ompb.BlockLeases{BlockSize: a.cfg.BlockSize, ValidNs: int64(a.cfg.LeaseTTL)}
 	for i := range r.count {
 		c := lessLeased(usable)
-		c.leased, c.plain = c.leased+1, !r.stripes
+		c.leased++
 		out.Leases = append(out.Leases, &ompb.BlockLease{
 			Id:          &commonpb.BlockID{Container: c.info.Id, Local: first + uint64(i)},
 			Replicas:    c.nodes,
@@ -297,7 +295,7 @@ func (a *allocator) create(ctx context.Context, r allocRequest) error {
 		return err
 	}
 	failpoint.Hit("om/container-created")
-	a.add(resp.GetContainer(), nodes, !r.stripes)
+	a.add(resp.GetContainer(), nodes)
 	return nil
 }
 
@@ -308,14 +306,7 @@ func (m *Manager) Allocate(ctx context.Context, req *ompb.AllocateBlocks) (*ompb
 	if err != nil {
 		return nil, err
 	}
-	if m.node.FeatureLevel() < ompb.SchemeLevel { // a storage class must not make writes fail during an upgrade
-		r.scheme, r.fixedScheme = "", false
-	}
-	r.stripes = req.Body != ompb.AllocateBlocks_UNKNOWN && m.node.FeatureLevel() >= ompb.StripesLevel &&
-		!m.view.Outdated()
-	if r.stripes {
-		r.small, r.wanted = req.Body == ompb.AllocateBlocks_SMALL, m.alloc.wantedScheme(r)
-	}
+	r.small, r.wanted = req.Small, m.alloc.wantedScheme(r)
 	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne { // small blocks must be as safe as large ones
 		r.factor, r.min, r.replication = 3, m.cfg.LeastReplicas(3), ompb.ReplicationThree
 	}

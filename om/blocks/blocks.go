@@ -47,7 +47,7 @@ func New(cfg Config, node *raftnode.Node, view *fleet.View, nodes *fleet.Registr
 func (m *Manager) Load(c *ompb.ContainerInfo) {
 	switch c.State {
 	case dnpb.ContainerState_OPEN:
-		m.alloc.add(c, m.nodes.Find(c.Nodes), false)
+		m.alloc.add(c, m.nodes.Find(c.Nodes))
 	case dnpb.ContainerState_CLOSING:
 		m.closer.add(c)
 	}
@@ -79,7 +79,7 @@ func (m *Manager) CloseContainer(ctx context.Context, id uint64) error {
 	}
 	_, err := m.node.Change(ctx, setContainerState(id, dnpb.ContainerState_CLOSING))
 	if err != nil && !errors.Is(err, ozerr.InvalidRequest) { // InvalidRequest: it is closing already
-		m.alloc.add(c, m.nodes.Find(c.Nodes), false)
+		m.alloc.add(c, m.nodes.Find(c.Nodes))
 		return err
 	}
 	m.closer.add(c)

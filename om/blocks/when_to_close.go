@@ -26,7 +26,7 @@ func (a *allocator) due(now time.Time) []uint64 {
 	for id, c := range a.open {
 		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
 		if err == nil && (a.isFull(c) || a.isOld(c, now) || len(c.info.Nodes) < min(factor, healthy) ||
-			a.view.AnyBarred(c.info.Nodes) || (!c.plain && lacksParity(c.info))) {
+			a.view.AnyBarred(c.info.Nodes) || lacksParity(c.info)) {
 			out = append(out, id)
 		}
 	}

@@ -18,43 +18,24 @@ type Shard struct {
 	Report   *dnpb.ContainerReport
 }
 
-// ShardID distinguishes what a datanode can hold of one container. The zero value is the replica.
-type ShardID struct {
-	Epoch uint64     // of an old shard
-	Shard dnpb.Shard // of an old shard, only its number
-}
-
 // IDOf returns the id of a shard, or without an encoding that of the replica.
-func IDOf(e *commonpb.Encoding, number int) ShardID {
-	if e.GetEpoch() != 0 {
-		return ShardID{e.Epoch, dnpb.Shard(number)}
-	}
-	return ShardID{Shard: ompb.SchemeOf(e).Shard(number)}
-}
+func IDOf(e *commonpb.Encoding, number int) dnpb.Shard { return ompb.SchemeOf(e).Shard(number) }
 
 // ID returns the id of the shard.
-func (sh Shard) ID() ShardID { return IDOf(sh.Encoding, sh.Number) }
+func (sh Shard) ID() dnpb.Shard { return IDOf(sh.Encoding, sh.Number) }
 
 // heldShard identifies a shard on one node.
 type heldShard struct {
 	container uint64
-	id        ShardID
+	id        dnpb.Shard
 }
 
-// shardsOf returns the shards in a heartbeat. Old ones look like closed logs.
+// shardsOf returns the shards in a heartbeat.
 func shardsOf(hb *dnpb.Heartbeat) (list []Shard) {
 	for _, r := range hb.Shards {
 		if shard := dnpb.Shard(r.Shard); shard != 0 && shard.Valid() {
 			list = append(list, Shard{hb.Node.GetId(), ompb.SchemeOfShard(shard).Encoding(), shard.Number(), r})
 		}
-	}
-	for _, old := range hb.OldShards {
-		r := &dnpb.ContainerReport{Id: old.Container, State: dnpb.ContainerState_CLOSED, Blocks: old.Blocks,
-			UsedBytes: old.DiskBytes, DiskBytes: old.DiskBytes}
-		if old.Damaged {
-			r.State = dnpb.ContainerState_UNHEALTHY
-		}
-		list = append(list, Shard{hb.Node.GetId(), old.Encoding, int(old.Shard), r})
 	}
 	return list
 }
@@ -67,8 +48,8 @@ func (v *View) Shards(container uint64) []Shard {
 }
 
 // Report is like Replica, for a replica or a shard.
-func (v *View) Report(nodeID string, container uint64, id ShardID) (r *dnpb.ContainerReport, known bool) {
-	if r, known = v.Replica(nodeID, container); id == (ShardID{}) {
+func (v *View) Report(nodeID string, container uint64, id dnpb.Shard) (r *dnpb.ContainerReport, known bool) {
+	if r, known = v.Replica(nodeID, container); id == 0 {
 		return r, known
 	}
 	for _, sh := range v.Shards(container) {
@@ -80,7 +61,7 @@ func (v *View) Report(nodeID string, container uint64, id ShardID) (r *dnpb.Cont
 }
 
 // ShardGone removes a shard that its node has deleted.
-func (v *View) ShardGone(nodeID string, container uint64, id ShardID) {
+func (v *View) ShardGone(nodeID string, container uint64, id dnpb.Shard) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.nodes[nodeID] != nil {
@@ -91,9 +72,8 @@ func (v *View) ShardGone(nodeID string, container uint64, id ShardID) {
 // setShard replaces what is known of a shard; nil removes it. The caller holds mu.
 func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
 	n, list := v.nodes[nodeID], slices.Clone(v.shards[at.container])
-	i, found := slices.BinarySearchFunc(list, at.id, func(sh Shard, id ShardID) int {
-		return cmp.Or(cmp.Compare(sh.Node, nodeID), cmp.Compare(sh.ID().Epoch, id.Epoch),
-			cmp.Compare(sh.ID().Shard, id.Shard))
+	i, found := slices.BinarySearchFunc(list, at.id, func(sh Shard, id dnpb.Shard) int {
+		return cmp.Or(cmp.Compare(sh.Node, nodeID), cmp.Compare(sh.ID(), id))
 	})
 	var last, next *dnpb.ContainerReport
 	if found {

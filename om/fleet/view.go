@@ -415,15 +415,3 @@ func (v *View) UsableDisks(room uint64) (disks int) {
 	}
 	return disks
 }
-
-// Outdated reports whether a datanode that is not dead runs build 652a32a9, which would take a piece for a block.
-func (v *View) Outdated() bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for id, n := range v.nodes {
-		if n.last.Level == 1 && v.healthOf(id) != Dead {
-			return true
-		}
-	}
-	return false
-}

@@ -20,7 +20,7 @@ func claim(dir, id string) error {
 	path := filepath.Join(dir, idFile)
 	stored, err := os.ReadFile(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // new, or created by a version without this file
+	case errors.Is(err, fs.ErrNotExist):
 		return atomicfile.ReplaceFile(path, []byte(id+"\n"), atomicfile.Sync)
 	case err != nil:
 		return err

@@ -43,7 +43,7 @@ func NoteIdentity(dir string, i Identity) error {
 func NotedIdentity(dir string) (i Identity) {
 	note, _ := os.ReadFile(filepath.Join(dir, identityFile))
 	if line, ok := crc32c.ParseLine(string(note)); ok {
-		_, _ = fmt.Sscan(line, &i.Cluster, &i.Recovery) // build 652a32a9 wrote only the cluster
+		_, _ = fmt.Sscan(line, &i.Cluster, &i.Recovery) // the checksum vouches for the line
 	}
 	return i
 }

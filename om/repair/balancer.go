@@ -149,7 +149,7 @@ func (o *offers) add(s *survey, c evaluation.Container, v evaluation.Verdict) {
 		bytes = c.RebuildBytes()
 	}
 	if v.Health != evaluation.Healthy || len(v.Actions) > 0 || c.Arriving+len(c.Rebuilding) > 0 || bytes == 0 ||
-		c.Info.State != dnpb.ContainerState_CLOSED || c.Goal.Converting || c.Old() {
+		c.Info.State != dnpb.ContainerState_CLOSED || c.Goal.Converting {
 		return
 	}
 	for _, id := range c.Info.Nodes {

@@ -73,28 +73,22 @@ func (m *Manager) do(ctx context.Context, now time.Time, s *step) error {
 
 // remove orders a node to delete a replica or a shard.
 func (m *Manager) remove(ctx context.Context, now time.Time, s *step) error {
-	id, order := s.subject().id, &dnpb.Order{}
 	failpoint.Hit("om/before-delete-replica")
 	m.log.Info().Uint64("container", s.container).Str("node", s.Node).Stringer("scheme", ompb.SchemeOf(s.Encoding)).
 		Msg("ordered the deletion of a surplus replica")
-	if id.Epoch != 0 {
-		order.What = &dnpb.Order_DeleteShard{DeleteShard: &dnpb.DeleteShard{Container: s.container, Epoch: id.Epoch}}
-	} else {
-		order.What = &dnpb.Order_DeleteContainer{
-			DeleteContainer: &dnpb.DeleteContainer{Container: s.container, Shard: uint32(id.Shard)}}
-	}
-	return m.running.order(ctx, now, s, order)
+	what := &dnpb.DeleteContainer{Container: s.container, Shard: uint32(s.subject().id)}
+	return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_DeleteContainer{DeleteContainer: what}})
 }
 
 // reconcile orders a node to compare its replica or shard, which it may not have yet, with om's list, and to
 // get from the sources what it lacks.
 func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 	m.log.Info().Uint64("container", s.container).Str("node", s.Node).Stringer("what", s.Kind).
-		Stringer("log", s.subject().id.Shard).Str("source", s.source()).Int("blocks", len(s.locals)).
+		Stringer("log", s.subject().id).Str("source", s.source()).Int("blocks", len(s.locals)).
 		Str("replaces", s.Replaces).Msg("ordered a replica")
 	what := &dnpb.ReconcileContainer{
 		Container: s.container,
-		Shard:     uint32(s.subject().id.Shard),
+		Shard:     uint32(s.subject().id),
 		Locals:    s.locals,
 		Verify:    s.locals != nil,
 	}
@@ -177,9 +171,6 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.Encoding,
 	nodes, before []string) (done bool, err error) {
 	set := &ompb.SetContainerShards{Container: container, Encoding: e, Nodes: nodes, Replaces: before}
-	if e.GetEpoch() != 0 {
-		set.OldEncoding, set.Encoding = e, nil
-	}
 	_, err = m.propose(ctx, ompb.New(set))
 	if errors.Is(err, ozerr.InvalidRequest) {
 		m.log.Warn().Err(err).Uint64("container", container).Msg("could not change the shards of a container")

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -36,7 +35,6 @@ type cluster struct {
 	inside  map[uint64][]uint64 // buckets by container
 	choices map[uint64]choice
 	states  map[string]ompb.NodeState
-	level   uint32
 	ids     uint64
 
 	reg    *fleet.Registry
@@ -61,7 +59,7 @@ func newCluster(t *testing.T, machines string, seed uint64) *cluster {
 	c := &cluster{
 		T: t, rand: rand.New(rand.NewPCG(seed, 0)), cfg: DefaultConfig(), now: time.Unix(1_700_000_000, 0),
 		log: map[uint64]*ompb.ContainerInfo{}, listed: map[uint64]blockSet{}, inside: map[uint64][]uint64{},
-		choices: map[uint64]choice{1: {"THREE", ""}}, states: map[string]ompb.NodeState{}, level: ompb.StripesLevel,
+		choices: map[uint64]choice{1: {"THREE", ""}}, states: map[string]ompb.NodeState{},
 		given: map[string]int{},
 	}
 	c.cfg.ForgetAfter, c.cfg.DeleteGrace = 365*24*time.Hour, time.Minute
@@ -130,21 +128,6 @@ func (c *cluster) write(replication string) uint64 {
 	return id
 }
 
-// writeOld adds a container that build 652a32a9 has encoded.
-func (c *cluster) writeOld(s ompb.Scheme) uint64 {
-	id := c.write("THREE")
-	info := c.log[id]
-	info.Fenced, info.Encoding, info.Nodes = true, s.Encoding(), nil
-	info.Encoding.Epoch = 7
-	for number, d := range c.disks {
-		if delete(d.replicas, id); number < s.Shards() {
-			info.Nodes = append(info.Nodes, d.node.Id)
-			d.shards[shardKey{id, fleet.IDOf(info.Encoding, number)}] = &shard{encoding: info.Encoding, number: number, blocks: twelveBlocks}
-		}
-	}
-	return id
-}
-
 // free deletes blocks from the members, like package blocks.
 func (c *cluster) free(container uint64, blocks blockSet) {
 	c.listed[container] &^= blocks
@@ -154,7 +137,7 @@ func (c *cluster) free(container uint64, blocks blockSet) {
 			r.blocks &^= blocks
 		}
 		for key, p := range d.shards {
-			if key.container != container || key.id.Epoch != 0 {
+			if key.container != container {
 				continue
 			}
 			if p.blocks &^= blocks; p.blocks == 0 {
@@ -164,7 +147,6 @@ func (c *cluster) free(container uint64, blocks blockSet) {
 	}
 }
 
-func (c *cluster) featureLevel() uint32                { return c.level }
 func (c *cluster) buckets() (map[uint64]choice, error) { return maps.Clone(c.choices), nil }
 
 func (c *cluster) bucketsOf(id uint64) ([]uint64, int, error) { return c.inside[id], 12, nil }
@@ -229,10 +211,10 @@ func (c *cluster) change(id uint64) *ompb.ContainerInfo {
 }
 
 func (c *cluster) setShards(r *ompb.SetContainerShards) {
-	e := cmp.Or(r.Encoding, r.OldEncoding)
+	e := r.Encoding
 	info, shards := c.change(r.Container), ompb.SchemeOf(e).Shards()
 	distinct := len(slices.Compact(slices.Sorted(slices.Values(r.Nodes))))
-	if (c.level < ompb.StripesLevel && r.Encoding != nil) || !slices.Equal(r.Replaces, info.Nodes) || distinct != len(r.Nodes) ||
+	if !slices.Equal(r.Replaces, info.Nodes) || distinct != len(r.Nodes) ||
 		slices.Contains(r.Nodes, "") || (shards > 0 && shards != distinct) {
 		c.Fatalf("invalid request %v for %v", r, info)
 	}
@@ -321,7 +303,7 @@ func (c *cluster) tidy(id uint64, scheme string) bool {
 	if have.Shards() > 0 {
 		margin = have.Parity
 	}
-	if c.listed[id] != 0 && (have.String() != scheme || info.Encoding.GetEpoch() != 0 || c.margin(id) != margin) {
+	if c.listed[id] != 0 && (have.String() != scheme || c.margin(id) != margin) {
 		return false
 	}
 	for _, d := range c.disks {

@@ -32,7 +32,7 @@ type replica struct{ blocks, quarantined blockSet }
 
 type shardKey struct {
 	container uint64
-	id        fleet.ShardID
+	id        dnpb.Shard
 }
 
 type shard struct {
@@ -44,7 +44,7 @@ type shard struct {
 }
 
 func keyOf(container uint64, s uint32) shardKey {
-	return shardKey{container, fleet.ShardID{Shard: dnpb.Shard(s)}}
+	return shardKey{container, dnpb.Shard(s)}
 }
 
 // good returns the blocks whose pieces can be read.
@@ -110,12 +110,7 @@ func (d *disk) heartbeat() {
 			Blocks: r.blocks.count(), UsedBytes: r.blocks.bytes(), Content: uint64(r.blocks), Quarantined: r.quarantined.count()})
 	}
 	for key, p := range d.shards {
-		if key.id.Epoch != 0 {
-			hb.OldShards = append(hb.OldShards, &dnpb.ShardReport{Container: key.container, Encoding: p.encoding,
-				Shard: uint32(p.number), DiskBytes: p.bytes(), Blocks: p.blocks.count(), Damaged: p.damaged})
-			continue
-		}
-		r := &dnpb.ContainerReport{Id: key.container, Shard: uint32(key.id.Shard), State: dnpb.ContainerState_CLOSED,
+		r := &dnpb.ContainerReport{Id: key.container, Shard: uint32(key.id), State: dnpb.ContainerState_CLOSED,
 			UsedBytes: p.bytes(), Blocks: p.blocks.count(), Content: uint64(p.blocks)}
 		if hb.Shards = append(hb.Shards, r); p.damaged {
 			r.State = dnpb.ContainerState_UNHEALTHY
@@ -162,13 +157,6 @@ func (d *disk) carryOut(o *dnpb.Order) ozerr.Code {
 		return d.reconcile(r)
 	case *dnpb.Order_DeleteContainer:
 		return d.remove(o.Id, keyOf(what.DeleteContainer.Container, what.DeleteContainer.Shard))
-	case *dnpb.Order_DeleteShard:
-		for key := range d.shards {
-			if key.container == what.DeleteShard.Container && key.id.Epoch == what.DeleteShard.Epoch {
-				return d.remove(o.Id, key)
-			}
-		}
-		return ""
 	}
 	d.c.Fatalf("order %v", o)
 	return ""
@@ -181,7 +169,7 @@ func (d *disk) remove(order uint64, key shardKey) ozerr.Code {
 	if (i >= 0 && fleet.IDOf(info.Encoding, i) == key.id) || order < d.written[key] {
 		return ozerr.InvalidRequest
 	}
-	if delete(d.shards, key); key.id == (fleet.ShardID{}) {
+	if delete(d.shards, key); key.id == 0 {
 		delete(d.replicas, key.container)
 	}
 	if d.c.margin(key.container) < 0 {
@@ -192,25 +180,17 @@ func (d *disk) remove(order uint64, key shardKey) ozerr.Code {
 
 // read returns the blocks that can be read from the sources of an order, and whether all of them answer.
 func (d *disk) read(o *dnpb.ReconcileContainer) (blocks blockSet, all bool) {
-	info, byScheme := d.c.log[o.Container], map[ompb.Scheme][]*shard{}
+	byScheme := map[ompb.Scheme][]*shard{}
 	all = true
 	for i, n := range o.Sources {
 		from, key := d.c.disk(n.Id), keyOf(o.Container, o.SourceShards[i])
-		switch scheme := ompb.SchemeOfShard(key.id.Shard); {
+		switch scheme := ompb.SchemeOfShard(key.id); {
 		case !from.up:
 			all = false
-		case key.id.Shard != 0:
+		case key.id != 0:
 			byScheme[scheme] = append(byScheme[scheme], from.shards[key])
 		case from.replicas[o.Container] != nil:
 			blocks |= from.replicas[o.Container].blocks
-		case info.Encoding.GetEpoch() != 0:
-			for number := range info.Nodes {
-				if d.c.member(o.Container, number).up {
-					byScheme[scheme] = append(byScheme[scheme], d.c.shard(o.Container, number))
-				} else {
-					all = false
-				}
-			}
 		}
 	}
 	for _, shards := range byScheme {
@@ -255,7 +235,7 @@ func (d *disk) reconcileShard(o *dnpb.ReconcileContainer) ozerr.Code {
 	if got&^own != 0 {
 		d.c.given["write_shard"]++
 	}
-	d.shards[key] = &shard{encoding: ompb.SchemeOfShard(key.id.Shard).Encoding(), number: key.id.Shard.Number(), blocks: got}
+	d.shards[key] = &shard{encoding: ompb.SchemeOfShard(key.id).Encoding(), number: key.id.Number(), blocks: got}
 	if got == 0 {
 		delete(d.shards, key)
 	}

@@ -90,7 +90,6 @@ func TestWhatAConversionWaitsFor(t *testing.T) {
 		name, waits   string
 		cause, relief func(*cluster)
 	}{
-		{"an old om", "upgrade", func(c *cluster) { c.level = 3 }, func(c *cluster) { c.level = 4 }},
 		{"full disks", "datanodes", func(c *cluster) {
 			for _, d := range c.disks[:2] {
 				d.capacity = d.used() + smallReserve + blockBytes
@@ -276,8 +275,8 @@ func TestTooManyShardsAreLost(t *testing.T) {
 }
 
 func TestAnEmptyContainerNeedsNoShards(t *testing.T) {
-	c := encoded(t, "abcdef", rs42, 1)
-	c.writeOld(ompb.Scheme{Data: 4, Parity: 2})
+	c := encoded(t, "abcdef", rs42, 2)
+	c.log[2].Fenced = true
 	c.free(1, twelveBlocks)
 	c.free(2, twelveBlocks)
 	c.pass(5 * time.Minute)
@@ -330,25 +329,6 @@ func TestASlowWriterCommitsLate(t *testing.T) {
 	if c.listed[1] |= 2; c.margin(1) != 2 {
 		t.Error(c.describe())
 	}
-}
-
-// TestOldShardsAreConverted: also on disks that are 90 % full, after the loss of one, and only after the upgrade.
-func TestOldShardsAreConverted(t *testing.T) {
-	c := newCluster(t, "aaaaaa", 1)
-	c.setScheme("auto")
-	c.level = 3
-	for range 40 {
-		c.writeOld(ompb.Scheme{Data: 4, Parity: 2})
-	}
-	for _, d := range c.disks {
-		d.capacity = d.used() * 10 / 9
-	}
-	c.disks[2].wipe()
-	if c.pass(time.Hour); len(c.given) > 0 || c.report().Encoding.Degraded.Containers != 40 {
-		t.Fatalf("before the upgrade: %v\n%s", c.given, c.describe())
-	}
-	c.level = ompb.StripesLevel
-	c.settle(rs42)
 }
 
 // TestNarrowStripesAreWidenedOnce: a disk comes and goes. Without room to spare, nothing is widened or waits.
@@ -560,10 +540,9 @@ func TestRandomSchedules(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCluster(t, []string{"aaaaaa", "aabbccdd", "abcdefg"}[seed%3], seed)
 			c.flaky, c.cfg.EncodeAfter, c.cfg.DeleteGrace = true, 0, time.Duration(seed%2)*time.Minute
-			for range 3 {
+			for range 4 {
 				c.write("THREE")
 			}
-			c.writeOld(ompb.Scheme{Data: 3, Parity: 2})
 			for range 40 {
 				c.disturb()
 				c.pass(time.Duration(2+c.rand.IntN(1<<c.rand.IntN(7))) * simTick)

@@ -18,7 +18,6 @@ type schemes struct {
 	cluster    []fleet.Candidate
 	replicated fleet.Tolerance // of three replicas in the cluster
 	layouts    map[ompb.Scheme]layout
-	upgrading  bool
 
 	fallback string // the default of the cluster
 	auto     ompb.Scheme
@@ -38,7 +37,6 @@ type layout struct {
 
 func (s *survey) surveySchemes() {
 	last := s.last.Load()
-	s.upgrading = s.catalog.featureLevel() < ompb.StripesLevel || !s.ready || s.view.Outdated()
 	for _, registered := range s.nodes.All() {
 		n := s.datanode(registered.Node.Id)
 		replaced := n.Health == fleet.Dead && !last.made.IsZero() && last.needed[n.ID] == 0
@@ -105,7 +103,7 @@ func (s *survey) roomOn(nodes []fleet.Candidate, enough func([]fleet.Candidate) 
 // goal returns how a container should be stored.
 func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	g := evaluation.Goal{
-		Scheme: c.Scheme(), Upgrading: s.upgrading, Converting: s.conversions[c.Info.Id],
+		Scheme: c.Scheme(), Unreported: !s.ready, Converting: s.conversions[c.Info.Id],
 		Young: s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) < s.cfg.EncodeAfter && !c.Info.InBackup(),
 	}
 	var list []wish
@@ -115,7 +113,7 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 			g.Scheme, g.Raise = s.worthwhile(c, w.scheme, g.Converting), w.raises()
 		}
 	}
-	if g.Scheme != c.Scheme() || c.Old() {
+	if g.Scheme != c.Scheme() {
 		g.Fits = s.layout(g.Scheme).room > c.ShardBytes(g.Scheme)
 	}
 	return g
@@ -134,7 +132,7 @@ func (s *survey) worthwhile(c *evaluation.Container, wanted ompb.Scheme, convert
 	if has.Data <= 1 && blocks > 0 && bytes/blocks <= ompb.SmallBlock+1<<10 { // a piece is a little longer
 		wanted = wanted.Copies()
 	}
-	widens := has.Parity == wanted.Parity && has.Data < wanted.Data && !c.Old() && !converting && !c.Begun(wanted)
+	widens := has.Parity == wanted.Parity && has.Data < wanted.Data && !converting && !c.Begun(wanted)
 	s.unsteady = s.unsteady || (widens && !little)
 	if (little && has.Shards() == 0 && wanted.Parity <= 2) ||
 		(widens && (little || s.layout(wanted).room < spareFactor*c.ShardBytes(wanted))) {

@@ -43,7 +43,7 @@ const maxForgotten = 20
 // be kept for ever, as part of an unknown container.
 func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
 	return v.Health == evaluation.Empty && c.Info.Fenced && len(v.Actions) == 0 && !s.busy[c.Info.Id] && s.ready &&
-		s.catalog.featureLevel() >= ompb.StripesLevel && !s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
+		!s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
 }
 
 // forgetOver removes containers that are over from the metadata and from memory.

@@ -126,11 +126,7 @@ func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 	wrong := slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
 		return !sh.Sound() || sh.Node.State != ompb.InService
 	})
-	if c.Old() { // they do not know of deletions, and may have blocks that om lost in a recovery
-		c.Listed = c.Info.Preserved || listed()
-	} else {
-		c.Listed = (blocks > 0 && !wrong) || listed()
-	}
+	c.Listed = (blocks > 0 && !wrong) || listed()
 }
 
 // addShards adds the members of an encoded container, and the stray shards of any container.

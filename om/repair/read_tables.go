@@ -11,7 +11,6 @@ import (
 
 // catalog holds what conversions need to know from the metadata, besides the containers.
 type catalog interface {
-	featureLevel() uint32
 	// buckets returns the choices of all buckets, by id.
 	buckets() (map[uint64]choice, error)
 	// bucketsOf returns the sorted ids of the buckets with objects in a container, and how many rows it has read.
@@ -23,8 +22,6 @@ type catalog interface {
 
 // tables is the catalog of the tables as applied here.
 type tables struct{ node *raftnode.Node }
-
-func (t tables) featureLevel() uint32 { return t.node.FeatureLevel() }
 
 func (t tables) buckets() (map[uint64]choice, error) {
 	return raftnode.Read(t.node, func(tx *table.Txn) map[uint64]choice {

@@ -35,7 +35,7 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 		return st
 	}
 	st = stored{counts: true, bytes: bytes, disk: diskBytes(c), degraded: v.Degraded, waiting: v.Waits != ""}
-	if v.Waits != "" && (!v.Degraded || c.Old()) { // for old shards, the conversion is the repair
+	if v.Waits != "" && !v.Degraded {
 		r.WaitingFor[string(v.Waits)]++
 	}
 	if c.Info.Encoding == nil {

@@ -103,7 +103,7 @@ func (s *survey) sameConditions(l *ledger) bool {
 		}
 	}
 	o := l.last
-	return s.at.UnixNano() >= o.at.UnixNano() && s.upgrading == o.upgrading && s.auto == o.auto &&
+	return s.at.UnixNano() >= o.at.UnixNano() && s.ready == o.ready && s.auto == o.auto &&
 		s.replicated == o.replicated && s.mixed == o.mixed && s.sameWishes(o) &&
 		maps.EqualFunc(s.datanodes, o.datanodes, func(a, b evaluation.Node) bool { a.Free = b.Free; return a == b })
 }
@@ -140,7 +140,7 @@ func (l *ledger) wake(s *survey, changed map[uint64]bool) (unread []uint64) {
 func (l *ledger) note(s *survey, c *evaluation.Container, v evaluation.Verdict, sh *share) {
 	id := c.Info.Id
 	if v.Health != evaluation.Healthy || v.Suspect || len(v.Actions) > 0 || v.Waits != "" || c.Checking || c.Lacks ||
-		c.Old() || c.Goal.Converting || s.unsteady {
+		c.Goal.Converting || s.unsteady {
 		l.awake[id] = true
 		return
 	}

@@ -33,7 +33,7 @@ type assessment struct {
 // heldKey identifies a replica or a shard on a node.
 type heldKey struct {
 	replicaKey
-	id fleet.ShardID
+	id dnpb.Shard
 }
 
 // subjectOf returns the replica or the shard that an action is about.
@@ -144,9 +144,6 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	id := c.Info.Id
 	if c.Info.State < dnpb.ContainerState_CLOSED {
 		return false
-	}
-	if c.Old() { // nothing can be compared, so the check only has to end
-		return c.Checking
 	}
 	if k := s.damage.check(id); c.Incomplete && (v.Health != evaluation.Missing || (k != nil && k.backup != nil)) {
 		return true

@@ -292,10 +292,8 @@ func (p *plan) sources(c evaluation.Container, a evaluation.Action) (list []sour
 		switch {
 		case x.Report == nil || x.Node.Health == fleet.Dead || n == nil:
 		case x.Node.ID == a.Node && id == fleet.IDOf(a.Encoding, a.Shard):
-		case id.Epoch == 0:
-			list = append(list, source{n.Node, id.Shard})
-		case x.Member: // it answers like a replica
-			list = append(list, source{Node: n.Node})
+		default:
+			list = append(list, source{n.Node, id})
 		}
 	}
 	return list
@@ -329,7 +327,7 @@ func (p *plan) replaceBlocks() error {
 		if err != nil {
 			return err
 		}
-		member := known && !c.Old() && slices.Contains(c.Info.Nodes, at.node)
+		member := known && slices.Contains(c.Info.Nodes, at.node)
 		if member && p.view.Health(at.node) == fleet.Dead {
 			continue // it may come back; if not, it is replaced
 		}
@@ -365,7 +363,7 @@ func (p *plan) check(c evaluation.Container, running *check) {
 		share = 1
 	}
 	for _, x := range c.Members() {
-		if c.Old() || running.ordered[x.Node.ID] || x.Node.Health == fleet.Dead {
+		if running.ordered[x.Node.ID] || x.Node.Health == fleet.Dead {
 			continue
 		}
 		var s *step

@@ -37,7 +37,7 @@ func (c *call) createContainer(r *ompb.CreateContainer) (*ompb.Response, error) 
 	if err := errors.Join(checkReplication(r.Replication), checkScheme(r.Scheme)); err != nil {
 		return nil, err
 	}
-	if err := checkEncoding(r.Encoding, false, len(r.Nodes)); err != nil {
+	if err := checkEncoding(r.Encoding, len(r.Nodes)); err != nil {
 		return nil, err
 	}
 	if err := c.checkNodes(r.Nodes); err != nil {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -18,35 +17,32 @@ func (c *call) setContainerShards(r *ompb.SetContainerShards) (*ompb.Response, e
 	switch {
 	case m == nil:
 		return nil, noContainer(r.Container)
-	case !m.Fenced && !m.Preserved && r.OldEncoding != nil,
-		stage(m.State) < stage(dnpb.ContainerState_QUASI_CLOSED) && r.Encoding != nil:
+	case stage(m.State) < stage(dnpb.ContainerState_QUASI_CLOSED) && r.Encoding != nil:
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d may get further blocks", r.Container)
 	case !slices.Equal(r.Replaces, m.Nodes):
 		return nil, ozerr.New(ozerr.InvalidRequest, "the nodes of container %d have changed", r.Container)
 	}
-	encoding := cmp.Or(r.OldEncoding, r.Encoding)
-	if err := checkEncoding(encoding, r.OldEncoding != nil, len(r.Nodes)); err != nil {
+	if err := checkEncoding(r.Encoding, len(r.Nodes)); err != nil {
 		return nil, err
 	}
 	if err := c.checkNodes(r.Nodes); err != nil {
 		return nil, err
 	}
-	m.Encoding, m.Nodes, m.Replication = encoding, r.Nodes, ompb.ReplicationThree
+	m.Encoding, m.Nodes, m.Replication = r.Encoding, r.Nodes, ompb.ReplicationThree
 	c.putContainer(m)
 	return containerResponse(m), nil
 }
 
 // checkEncoding refuses encodings that cannot be read, and those with another number of shards than nodes.
 // Without an encoding, there must be a node with a replica.
-func checkEncoding(e *commonpb.Encoding, old bool, nodes int) error {
+func checkEncoding(e *commonpb.Encoding, nodes int) error {
 	shards := uint64(e.GetData()) + uint64(e.GetParity())
 	switch {
 	case nodes == 0 || nodes > maxReplicas:
 		return ozerr.New(ozerr.InvalidArgument, "a container cannot be on %d nodes", nodes)
 	case e == nil:
 		return nil
-	case (e.Epoch != 0) != old || e.Data == 0 || e.Parity == 0,
-		old && (uint64(len(e.FirstBlocks)) != uint64(e.Data) || !slices.IsSorted(e.FirstBlocks)):
+	case e.Data == 0 || e.Parity == 0:
 		return ozerr.New(ozerr.InvalidArgument, "not an encoding: %v", e)
 	case shards != uint64(nodes):
 		return ozerr.New(ozerr.InvalidArgument, "%d shards cannot be on %d nodes", shards, nodes)

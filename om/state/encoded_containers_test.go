@@ -36,7 +36,6 @@ func TestShardsReplaceReplicas(t *testing.T) {
 		set(first, replicas, "n1", "n2"),
 		set(first, replicas, "n1", "n2", "n2"),
 		set(first, replicas, "n1", "n2", "ghost"),
-		set(&commonpb.Encoding{Epoch: 5, Data: 2, Parity: 1, FirstBlocks: []uint64{7, 9}}, replicas, shards...),
 		set(&commonpb.Encoding{Data: 3}, replicas, shards...),
 	} {
 		m.wants(wrong, ozerr.InvalidArgument)
@@ -60,15 +59,5 @@ func TestShardsReplaceReplicas(t *testing.T) {
 	back := m.must(set(nil, []string{"n4", "n1", "n2"}, "n1", "n2")).GetContainer()
 	if back.Encoding != nil || len(back.Nodes) != 2 {
 		t.Errorf("%v after it got replicas again", back)
-	}
-
-	// As build 652a32a9 has logged it. Readers treat such shards like replicas.
-	old := ompb.New(&ompb.SetContainerShards{Container: 1, Nodes: shards, Replaces: back.Nodes,
-		OldEncoding: &commonpb.Encoding{Epoch: 5, Data: 2, Parity: 1, FirstBlocks: []uint64{7, 9}}})
-	m.wants(old, ozerr.InvalidRequest) // not fenced
-	m.must(ompb.New(&ompb.FenceContainers{Containers: []uint64{1}}))
-	m.must(old)
-	if at := m.must(get("bkt", "a")).GetKey().Locations[1]; len(at.Nodes) != 3 || at.Encoding != nil {
-		t.Errorf("readers are sent to %v", at)
 	}
 }

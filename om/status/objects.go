@@ -134,17 +134,11 @@ func exposedShards(f *Facts) *ompb.Problem {
 }
 
 func blockedConversions(f *Facts) *ompb.Problem {
-	waiting := f.Encoding.GetWaitingFor()
-	n, action := waiting[string(evaluation.ForUpgrade)],
-		"Upgrade all oms and datanodes, then run \"ozone admin om finalize\"."
-	if n == 0 {
-		n, action = waiting[string(evaluation.ForDatanodes)],
-			"Each shard needs a disk with free space. Start or add datanodes, free space, or choose a smaller scheme."
-	}
+	n := f.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
 	if !f.Judged || n == 0 {
 		return nil
 	}
 	return problem(ompb.Problem_WARNING, plural(int(n), "container")+" cannot be converted",
-		"Their objects can be read. "+
-			"But they do not have the scheme of their buckets yet.", action, nil)
+		"Their objects can be read. But they do not have the scheme of their buckets yet.",
+		"Each shard needs a disk with free space. Start or add datanodes, free space, or choose a smaller scheme.", nil)
 }

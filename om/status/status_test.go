@@ -33,7 +33,6 @@ func TestProblemsOfEncoding(t *testing.T) {
 		"":                 {WaitingFor: map[string]uint64{"close": 1, "fence": 1, "turn": 1}},
 		"replace the disk": {WithoutSpare: 1},
 		"Add machines":     {Exposed: 1},
-		"finalize":         {WaitingFor: map[string]uint64{"upgrade": 1}},
 		"a smaller scheme": {WaitingFor: map[string]uint64{"datanodes": 1}},
 	} {
 		f := healthy()
@@ -57,7 +56,7 @@ func TestSharedDiskCountsOnce(t *testing.T) {
 		t.Errorf("one disk: %d of %d are free", s.FreeBytes, s.CapacityBytes)
 	}
 	f.Datanodes[0].Machine, f.Datanodes[1].Disks[1].Device = "machine2", 6
-	f.Datanodes[2].Disks[0].Device = 0 // an older datanode
+	f.Datanodes[2].Disks[0].Device = 0 // unknown
 	if s := Assess(f); s.CapacityBytes != 400<<30 || s.FreeBytes != 240<<30 {
 		t.Errorf("four disks: %d of %d are free", s.FreeBytes, s.CapacityBytes)
 	}

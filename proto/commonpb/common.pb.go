@@ -248,16 +248,11 @@ func (x *Node) GetRack() string {
 // computed from these (see client/stripe). Shard i of the container has piece i of every block. Any `data` of all
 // pieces are enough to read the block.
 type Encoding struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Data   uint32                 `protobuf:"varint,2,opt,name=data,proto3" json:"data,omitempty"`
-	Parity uint32                 `protobuf:"varint,3,opt,name=parity,proto3" json:"parity,omitempty"`
-	// Only set if build 652a32a9 has encoded the container as a whole (see datanode/store/shardfile). Such
-	// old shards are read and converted, but no longer written.
-	Epoch           uint64   `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	FirstBlocks     []uint64 `protobuf:"varint,4,rep,packed,name=first_blocks,json=firstBlocks,proto3" json:"first_blocks,omitempty"`             // for each old data shard, the first block that begins in it
-	ContinuedBlocks []uint64 `protobuf:"varint,5,rep,packed,name=continued_blocks,json=continuedBlocks,proto3" json:"continued_blocks,omitempty"` // and the block that reaches into it
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Data          uint32                 `protobuf:"varint,2,opt,name=data,proto3" json:"data,omitempty"`
+	Parity        uint32                 `protobuf:"varint,3,opt,name=parity,proto3" json:"parity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Encoding) Reset() {
@@ -302,27 +297,6 @@ func (x *Encoding) GetParity() uint32 {
 		return x.Parity
 	}
 	return 0
-}
-
-func (x *Encoding) GetEpoch() uint64 {
-	if x != nil {
-		return x.Epoch
-	}
-	return 0
-}
-
-func (x *Encoding) GetFirstBlocks() []uint64 {
-	if x != nil {
-		return x.FirstBlocks
-	}
-	return nil
-}
-
-func (x *Encoding) GetContinuedBlocks() []uint64 {
-	if x != nil {
-		return x.ContinuedBlocks
-	}
-	return nil
 }
 
 // Error is an error of internal/ozerr in a response or in the log.
@@ -406,13 +380,10 @@ const file_commonpb_common_proto_rawDesc = "" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12!\n" +
 	"\fhttp_address\x18\x04 \x01(\tR\vhttpAddress\x12\x12\n" +
-	"\x04rack\x18\x05 \x01(\tR\x04rack\"\x9a\x01\n" +
+	"\x04rack\x18\x05 \x01(\tR\x04rack\"6\n" +
 	"\bEncoding\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\rR\x04data\x12\x16\n" +
-	"\x06parity\x18\x03 \x01(\rR\x06parity\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12!\n" +
-	"\ffirst_blocks\x18\x04 \x03(\x04R\vfirstBlocks\x12)\n" +
-	"\x10continued_blocks\x18\x05 \x03(\x04R\x0fcontinuedBlocks\"M\n" +
+	"\x06parity\x18\x03 \x01(\rR\x06parity\"M\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +

@@ -400,7 +400,7 @@ type ReadResponse struct {
 	Unit          uint32                 `protobuf:"varint,3,opt,name=unit,proto3" json:"unit,omitempty"` // bytes per checksum unit (the last may be shorter)
 	// CRC32C of each unit that the payload covers, or of the whole block with want_checksums.
 	Checksums     []uint32       `protobuf:"fixed32,4,rep,packed,name=checksums,proto3" json:"checksums,omitempty"`
-	Location      *BlockLocation `protobuf:"bytes,171,opt,name=location,proto3" json:"location,omitempty"` // with want_location; older datanodes do not send it
+	Location      *BlockLocation `protobuf:"bytes,171,opt,name=location,proto3" json:"location,omitempty"` // with want_location
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -774,189 +774,6 @@ func (x *StoredBlock) GetCrc32C() uint32 {
 	return 0
 }
 
-// ReadShardRequest ("dn.ReadShard") reads a range of the file of an old shard, at most 4 MiB. The datanode
-// never asks others. Errors: CONTAINER_NOT_FOUND, the shard is not here; CHECKSUM_MISMATCH.
-type ReadShardRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Shard         *ShardID               `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Length        uint64                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
-	Token         []byte                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`    // to read the container, secure mode
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`      // as in WriteRequest
-	Verify        bool                   `protobuf:"varint,6,opt,name=verify,proto3" json:"verify,omitempty"` // compare the range with the shard's checksums, unless it is in the header or the metadata
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReadShardRequest) Reset() {
-	*x = ReadShardRequest{}
-	mi := &file_dnpb_datanode_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReadShardRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReadShardRequest) ProtoMessage() {}
-
-func (x *ReadShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReadShardRequest.ProtoReflect.Descriptor instead.
-func (*ReadShardRequest) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *ReadShardRequest) GetShard() *ShardID {
-	if x != nil {
-		return x.Shard
-	}
-	return nil
-}
-
-func (x *ReadShardRequest) GetOffset() uint64 {
-	if x != nil {
-		return x.Offset
-	}
-	return 0
-}
-
-func (x *ReadShardRequest) GetLength() uint64 {
-	if x != nil {
-		return x.Length
-	}
-	return 0
-}
-
-func (x *ReadShardRequest) GetToken() []byte {
-	if x != nil {
-		return x.Token
-	}
-	return nil
-}
-
-func (x *ReadShardRequest) GetNode() string {
-	if x != nil {
-		return x.Node
-	}
-	return ""
-}
-
-func (x *ReadShardRequest) GetVerify() bool {
-	if x != nil {
-		return x.Verify
-	}
-	return false
-}
-
-type ReadShardResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReadShardResponse) Reset() {
-	*x = ReadShardResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReadShardResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReadShardResponse) ProtoMessage() {}
-
-func (x *ReadShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReadShardResponse.ProtoReflect.Descriptor instead.
-func (*ReadShardResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{10}
-}
-
-// ShardID names an old shard.
-type ShardID struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // see ozone.common.Encoding
-	Number        uint32                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ShardID) Reset() {
-	*x = ShardID{}
-	mi := &file_dnpb_datanode_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ShardID) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ShardID) ProtoMessage() {}
-
-func (x *ShardID) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ShardID.ProtoReflect.Descriptor instead.
-func (*ShardID) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ShardID) GetContainer() uint64 {
-	if x != nil {
-		return x.Container
-	}
-	return 0
-}
-
-func (x *ShardID) GetEpoch() uint64 {
-	if x != nil {
-		return x.Epoch
-	}
-	return 0
-}
-
-func (x *ShardID) GetNumber() uint32 {
-	if x != nil {
-		return x.Number
-	}
-	return 0
-}
-
 // ContainerReport describes a replica or a shard in a heartbeat.
 type ContainerReport struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -978,7 +795,7 @@ type ContainerReport struct {
 
 func (x *ContainerReport) Reset() {
 	*x = ContainerReport{}
-	mi := &file_dnpb_datanode_proto_msgTypes[12]
+	mi := &file_dnpb_datanode_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +807,7 @@ func (x *ContainerReport) String() string {
 func (*ContainerReport) ProtoMessage() {}
 
 func (x *ContainerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[12]
+	mi := &file_dnpb_datanode_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +820,7 @@ func (x *ContainerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerReport.ProtoReflect.Descriptor instead.
 func (*ContainerReport) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{12}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ContainerReport) GetId() uint64 {
@@ -1069,91 +886,6 @@ func (x *ContainerReport) GetShard() uint32 {
 	return 0
 }
 
-// ShardReport describes an old shard in a heartbeat.
-type ShardReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	Encoding      *commonpb.Encoding     `protobuf:"bytes,2,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Shard         uint32                 `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"`                          // its number
-	DiskBytes     uint64                 `protobuf:"varint,4,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"` // of its file
-	Blocks        uint64                 `protobuf:"varint,6,opt,name=blocks,proto3" json:"blocks,omitempty"`                        // of the container, when it was encoded
-	Damaged       bool                   `protobuf:"varint,9,opt,name=damaged,proto3" json:"damaged,omitempty"`                      // its index is unreadable, or its disk has failed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ShardReport) Reset() {
-	*x = ShardReport{}
-	mi := &file_dnpb_datanode_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ShardReport) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ShardReport) ProtoMessage() {}
-
-func (x *ShardReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ShardReport.ProtoReflect.Descriptor instead.
-func (*ShardReport) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *ShardReport) GetContainer() uint64 {
-	if x != nil {
-		return x.Container
-	}
-	return 0
-}
-
-func (x *ShardReport) GetEncoding() *commonpb.Encoding {
-	if x != nil {
-		return x.Encoding
-	}
-	return nil
-}
-
-func (x *ShardReport) GetShard() uint32 {
-	if x != nil {
-		return x.Shard
-	}
-	return 0
-}
-
-func (x *ShardReport) GetDiskBytes() uint64 {
-	if x != nil {
-		return x.DiskBytes
-	}
-	return 0
-}
-
-func (x *ShardReport) GetBlocks() uint64 {
-	if x != nil {
-		return x.Blocks
-	}
-	return 0
-}
-
-func (x *ShardReport) GetDamaged() bool {
-	if x != nil {
-		return x.Damaged
-	}
-	return false
-}
-
 // Heartbeat ("om.Heartbeat") is sent by a datanode to every om, at each interval and after
 // changes.
 type Heartbeat struct {
@@ -1162,7 +894,7 @@ type Heartbeat struct {
 	ClusterId string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // "" before the first contact
 	Version   string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	Capacity  uint64                 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`   // bytes, over all healthy disks
-	Used      uint64                 `protobuf:"varint,5,opt,name=used,proto3" json:"used,omitempty"`           // by containers; older datanodes send all that is not free
+	Used      uint64                 `protobuf:"varint,5,opt,name=used,proto3" json:"used,omitempty"`           // by containers
 	Remaining uint64                 `protobuf:"varint,6,opt,name=remaining,proto3" json:"remaining,omitempty"` // after the reserve
 	// All containers are listed, as in the first heartbeat and regularly later; else changed ones.
 	FullReport bool               `protobuf:"varint,7,opt,name=full_report,json=fullReport,proto3" json:"full_report,omitempty"`
@@ -1191,22 +923,18 @@ type Heartbeat struct {
 	// How long ago a leader of that recovery last answered this datanode; 0: not since it started.
 	LedNs int64 `protobuf:"varint,172,opt,name=led_ns,json=ledNs,proto3" json:"led_ns,omitempty"`
 	// How long ago this datanode last had a current copy of om's metadata, if that is too long; else 0.
-	OldBackupNs int64 `protobuf:"varint,171,opt,name=old_backup_ns,json=oldBackupNs,proto3" json:"old_backup_ns,omitempty"`
-	// What this datanode can do. 2: store the pieces of blocks in shards.
-	Level     uint32         `protobuf:"varint,180,opt,name=level,proto3" json:"level,omitempty"`
-	OldShards []*ShardReport `protobuf:"bytes,181,rep,name=old_shards,json=oldShards,proto3" json:"old_shards,omitempty"` // only with full_report
-	// Like containers. They have a field of their own, so that an older om does not count them as replicas.
-	Shards []*ContainerReport `protobuf:"bytes,182,rep,name=shards,proto3" json:"shards,omitempty"`
+	OldBackupNs int64              `protobuf:"varint,171,opt,name=old_backup_ns,json=oldBackupNs,proto3" json:"old_backup_ns,omitempty"`
+	Shards      []*ContainerReport `protobuf:"bytes,182,rep,name=shards,proto3" json:"shards,omitempty"` // like containers
 	// There may be incomplete replicas that neither this heartbeat nor an earlier one has reported.
 	Comparing     bool   `protobuf:"varint,183,opt,name=comparing,proto3" json:"comparing,omitempty"`
-	ReportedTerm  uint64 `protobuf:"varint,184,opt,name=reported_term,json=reportedTerm,proto3" json:"reported_term,omitempty"` // the term of the leader that gets those reports; older datanodes send 0
+	ReportedTerm  uint64 `protobuf:"varint,184,opt,name=reported_term,json=reportedTerm,proto3" json:"reported_term,omitempty"` // the term of the leader that gets those reports
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_dnpb_datanode_proto_msgTypes[14]
+	mi := &file_dnpb_datanode_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +946,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[14]
+	mi := &file_dnpb_datanode_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +959,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{14}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Heartbeat) GetNode() *commonpb.Node {
@@ -1381,20 +1109,6 @@ func (x *Heartbeat) GetOldBackupNs() int64 {
 	return 0
 }
 
-func (x *Heartbeat) GetLevel() uint32 {
-	if x != nil {
-		return x.Level
-	}
-	return 0
-}
-
-func (x *Heartbeat) GetOldShards() []*ShardReport {
-	if x != nil {
-		return x.OldShards
-	}
-	return nil
-}
-
 func (x *Heartbeat) GetShards() []*ContainerReport {
 	if x != nil {
 		return x.Shards
@@ -1430,7 +1144,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_dnpb_datanode_proto_msgTypes[15]
+	mi := &file_dnpb_datanode_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1156,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[15]
+	mi := &file_dnpb_datanode_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1169,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{15}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OrderFailure) GetId() uint64 {
@@ -1497,7 +1211,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_dnpb_datanode_proto_msgTypes[16]
+	mi := &file_dnpb_datanode_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1223,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[16]
+	mi := &file_dnpb_datanode_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1236,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{16}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BadBlock) GetBlock() *commonpb.BlockID {
@@ -1555,7 +1269,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_dnpb_datanode_proto_msgTypes[17]
+	mi := &file_dnpb_datanode_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1281,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[17]
+	mi := &file_dnpb_datanode_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1294,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{17}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Disk) GetPath() string {
@@ -1653,7 +1367,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[18]
+	mi := &file_dnpb_datanode_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1379,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[18]
+	mi := &file_dnpb_datanode_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1392,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{18}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HeartbeatResponse) GetClusterId() string {
@@ -1757,7 +1471,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_dnpb_datanode_proto_msgTypes[19]
+	mi := &file_dnpb_datanode_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1483,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[19]
+	mi := &file_dnpb_datanode_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1496,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{19}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TokenKey) GetId() uint64 {
@@ -1823,7 +1537,7 @@ type BlockToken struct {
 
 func (x *BlockToken) Reset() {
 	*x = BlockToken{}
-	mi := &file_dnpb_datanode_proto_msgTypes[20]
+	mi := &file_dnpb_datanode_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1549,7 @@ func (x *BlockToken) String() string {
 func (*BlockToken) ProtoMessage() {}
 
 func (x *BlockToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[20]
+	mi := &file_dnpb_datanode_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1562,7 @@ func (x *BlockToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockToken.ProtoReflect.Descriptor instead.
 func (*BlockToken) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BlockToken) GetKey() uint64 {
@@ -1917,7 +1631,6 @@ type Order struct {
 	//	*Order_CloseContainer
 	//	*Order_ReconcileContainer
 	//	*Order_DeleteContainer
-	//	*Order_DeleteShard
 	What          isOrder_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1925,7 +1638,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_dnpb_datanode_proto_msgTypes[21]
+	mi := &file_dnpb_datanode_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1937,7 +1650,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[21]
+	mi := &file_dnpb_datanode_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +1663,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{21}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Order) GetId() uint64 {
@@ -2003,15 +1716,6 @@ func (x *Order) GetDeleteContainer() *DeleteContainer {
 	return nil
 }
 
-func (x *Order) GetDeleteShard() *DeleteShard {
-	if x != nil {
-		if x, ok := x.What.(*Order_DeleteShard); ok {
-			return x.DeleteShard
-		}
-	}
-	return nil
-}
-
 type isOrder_What interface {
 	isOrder_What()
 }
@@ -2032,10 +1736,6 @@ type Order_DeleteContainer struct {
 	DeleteContainer *DeleteContainer `protobuf:"bytes,5,opt,name=delete_container,json=deleteContainer,proto3,oneof"`
 }
 
-type Order_DeleteShard struct {
-	DeleteShard *DeleteShard `protobuf:"bytes,8,opt,name=delete_shard,json=deleteShard,proto3,oneof"`
-}
-
 func (*Order_DeleteBlocks) isOrder_What() {}
 
 func (*Order_CloseContainer) isOrder_What() {}
@@ -2043,61 +1743,6 @@ func (*Order_CloseContainer) isOrder_What() {}
 func (*Order_ReconcileContainer) isOrder_What() {}
 
 func (*Order_DeleteContainer) isOrder_What() {}
-
-func (*Order_DeleteShard) isOrder_What() {}
-
-// DeleteShard removes the receiver's old shard of an epoch, unless om's log says that it is needed.
-type DeleteShard struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteShard) Reset() {
-	*x = DeleteShard{}
-	mi := &file_dnpb_datanode_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteShard) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteShard) ProtoMessage() {}
-
-func (x *DeleteShard) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteShard.ProtoReflect.Descriptor instead.
-func (*DeleteShard) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *DeleteShard) GetContainer() uint64 {
-	if x != nil {
-		return x.Container
-	}
-	return 0
-}
-
-func (x *DeleteShard) GetEpoch() uint64 {
-	if x != nil {
-		return x.Epoch
-	}
-	return 0
-}
 
 // ReconcileContainer makes the replica match om's list of blocks (the request
 // ListContainerBlocks, page by page), with blocks from these sources.
@@ -2122,8 +1767,7 @@ type ReconcileContainer struct {
 	Locals    []uint64               `protobuf:"varint,4,rep,packed,name=locals,proto3" json:"locals,omitempty"` // only these blocks; none: all
 	Verify    bool                   `protobuf:"varint,5,opt,name=verify,proto3" json:"verify,omitempty"`        // read every byte, and not only the index
 	Shard     uint32                 `protobuf:"varint,6,opt,name=shard,proto3" json:"shard,omitempty"`          // as in WriteRequest
-	// What each of the sources has; none: replicas. An old shard counts as a replica, because its datanode
-	// answers for whole blocks.
+	// What each of the sources has; none: replicas.
 	SourceShards  []uint32 `protobuf:"varint,7,rep,packed,name=source_shards,json=sourceShards,proto3" json:"source_shards,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2131,7 +1775,7 @@ type ReconcileContainer struct {
 
 func (x *ReconcileContainer) Reset() {
 	*x = ReconcileContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[23]
+	mi := &file_dnpb_datanode_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +1787,7 @@ func (x *ReconcileContainer) String() string {
 func (*ReconcileContainer) ProtoMessage() {}
 
 func (x *ReconcileContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[23]
+	mi := &file_dnpb_datanode_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +1800,7 @@ func (x *ReconcileContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileContainer.ProtoReflect.Descriptor instead.
 func (*ReconcileContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{23}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReconcileContainer) GetContainer() uint64 {
@@ -2219,7 +1863,7 @@ type DeleteContainer struct {
 
 func (x *DeleteContainer) Reset() {
 	*x = DeleteContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[24]
+	mi := &file_dnpb_datanode_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +1875,7 @@ func (x *DeleteContainer) String() string {
 func (*DeleteContainer) ProtoMessage() {}
 
 func (x *DeleteContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[24]
+	mi := &file_dnpb_datanode_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +1888,7 @@ func (x *DeleteContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteContainer.ProtoReflect.Descriptor instead.
 func (*DeleteContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{24}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteContainer) GetContainer() uint64 {
@@ -2270,7 +1914,7 @@ type DeleteBlocks struct {
 
 func (x *DeleteBlocks) Reset() {
 	*x = DeleteBlocks{}
-	mi := &file_dnpb_datanode_proto_msgTypes[25]
+	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +1926,7 @@ func (x *DeleteBlocks) String() string {
 func (*DeleteBlocks) ProtoMessage() {}
 
 func (x *DeleteBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[25]
+	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +1939,7 @@ func (x *DeleteBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBlocks.ProtoReflect.Descriptor instead.
 func (*DeleteBlocks) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{25}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeleteBlocks) GetBlocks() []*commonpb.BlockID {
@@ -2314,7 +1958,7 @@ type CloseContainer struct {
 
 func (x *CloseContainer) Reset() {
 	*x = CloseContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[26]
+	mi := &file_dnpb_datanode_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +1970,7 @@ func (x *CloseContainer) String() string {
 func (*CloseContainer) ProtoMessage() {}
 
 func (x *CloseContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[26]
+	mi := &file_dnpb_datanode_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +1983,7 @@ func (x *CloseContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainer.ProtoReflect.Descriptor instead.
 func (*CloseContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{26}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CloseContainer) GetContainer() uint64 {
@@ -2410,19 +2054,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\vStoredBlock\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\x04R\x05local\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12\x16\n" +
-	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\"\xb3\x01\n" +
-	"\x10ReadShardRequest\x12-\n" +
-	"\x05shard\x18\x01 \x01(\v2\x17.ozone.datanode.ShardIDR\x05shard\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\fR\x05token\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\x12\x16\n" +
-	"\x06verify\x18\x06 \x01(\bR\x06verify\"\x19\n" +
-	"\x11ReadShardResponseJ\x04\b\x01\x10\x02\"U\n" +
-	"\aShardID\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\rR\x06number\"\x9e\x02\n" +
+	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\"\x9e\x02\n" +
 	"\x0fContainerReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.ozone.datanode.ContainerStateR\x05state\x12\x1d\n" +
@@ -2435,16 +2067,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\n" +
 	"disk_bytes\x18\a \x01(\x04R\tdiskBytes\x12 \n" +
 	"\vquarantined\x18\b \x01(\x04R\vquarantined\x12\x14\n" +
-	"\x05shard\x18\t \x01(\rR\x05shard\"\xde\x01\n" +
-	"\vShardReport\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x122\n" +
-	"\bencoding\x18\x02 \x01(\v2\x16.ozone.common.EncodingR\bencoding\x12\x14\n" +
-	"\x05shard\x18\x03 \x01(\rR\x05shard\x12\x1d\n" +
-	"\n" +
-	"disk_bytes\x18\x04 \x01(\x04R\tdiskBytes\x12\x16\n" +
-	"\x06blocks\x18\x06 \x01(\x04R\x06blocks\x12\x18\n" +
-	"\adamaged\x18\t \x01(\bR\adamagedJ\x04\b\x05\x10\x06J\x04\b\a\x10\bJ\x04\b\b\x10\tJ\x04\b\n" +
-	"\x10\v\"\xba\a\n" +
+	"\x05shard\x18\t \x01(\rR\x05shard\"\xe6\x06\n" +
 	"\tHeartbeat\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.ozone.common.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2473,10 +2096,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12\"\n" +
 	"\facknowledged\x18n \x01(\x04R\facknowledged\x12\x16\n" +
 	"\x06led_ns\x18\xac\x01 \x01(\x03R\x05ledNs\x12#\n" +
-	"\rold_backup_ns\x18\xab\x01 \x01(\x03R\voldBackupNs\x12\x15\n" +
-	"\x05level\x18\xb4\x01 \x01(\rR\x05level\x12;\n" +
-	"\n" +
-	"old_shards\x18\xb5\x01 \x03(\v2\x1b.ozone.datanode.ShardReportR\toldShards\x128\n" +
+	"\rold_backup_ns\x18\xab\x01 \x01(\x03R\voldBackupNs\x128\n" +
 	"\x06shards\x18\xb6\x01 \x03(\v2\x1f.ozone.datanode.ContainerReportR\x06shards\x12\x1d\n" +
 	"\tcomparing\x18\xb7\x01 \x01(\bR\tcomparing\x12$\n" +
 	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\"^\n" +
@@ -2524,18 +2144,14 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"max_length\x18\x06 \x01(\x04R\tmaxLength\x12\x12\n" +
 	"\x04user\x18\a \x01(\tR\x04user\x12\x1d\n" +
 	"\n" +
-	"expires_ns\x18\b \x01(\x03R\texpiresNs\"\xa2\x03\n" +
+	"expires_ns\x18\b \x01(\x03R\texpiresNs\"\xe0\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12C\n" +
 	"\rdelete_blocks\x18\x02 \x01(\v2\x1c.ozone.datanode.DeleteBlocksH\x00R\fdeleteBlocks\x12I\n" +
 	"\x0fclose_container\x18\x03 \x01(\v2\x1e.ozone.datanode.CloseContainerH\x00R\x0ecloseContainer\x12U\n" +
 	"\x13reconcile_container\x18\x04 \x01(\v2\".ozone.datanode.ReconcileContainerH\x00R\x12reconcileContainer\x12L\n" +
-	"\x10delete_container\x18\x05 \x01(\v2\x1f.ozone.datanode.DeleteContainerH\x00R\x0fdeleteContainer\x12@\n" +
-	"\fdelete_shard\x18\b \x01(\v2\x1b.ozone.datanode.DeleteShardH\x00R\vdeleteShardB\x06\n" +
-	"\x04whatJ\x04\b\x06\x10\aJ\x04\b\a\x10\b\"A\n" +
-	"\vDeleteShard\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xe1\x01\n" +
+	"\x10delete_container\x18\x05 \x01(\v2\x1f.ozone.datanode.DeleteContainerH\x00R\x0fdeleteContainerB\x06\n" +
+	"\x04whatJ\x04\b\x06\x10\aJ\x04\b\a\x10\b\"\xe1\x01\n" +
 	"\x12ReconcileContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12,\n" +
 	"\asources\x18\x02 \x03(\v2\x12.ozone.common.NodeR\asources\x12\x14\n" +
@@ -2573,7 +2189,7 @@ func file_dnpb_datanode_proto_rawDescGZIP() []byte {
 }
 
 var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_dnpb_datanode_proto_goTypes = []any{
 	(ContainerState)(0),        // 0: ozone.datanode.ContainerState
 	(*WriteRequest)(nil),       // 1: ozone.datanode.WriteRequest
@@ -2585,60 +2201,50 @@ var file_dnpb_datanode_proto_goTypes = []any{
 	(*ListBlocksRequest)(nil),  // 7: ozone.datanode.ListBlocksRequest
 	(*ListBlocksResponse)(nil), // 8: ozone.datanode.ListBlocksResponse
 	(*StoredBlock)(nil),        // 9: ozone.datanode.StoredBlock
-	(*ReadShardRequest)(nil),   // 10: ozone.datanode.ReadShardRequest
-	(*ReadShardResponse)(nil),  // 11: ozone.datanode.ReadShardResponse
-	(*ShardID)(nil),            // 12: ozone.datanode.ShardID
-	(*ContainerReport)(nil),    // 13: ozone.datanode.ContainerReport
-	(*ShardReport)(nil),        // 14: ozone.datanode.ShardReport
-	(*Heartbeat)(nil),          // 15: ozone.datanode.Heartbeat
-	(*OrderFailure)(nil),       // 16: ozone.datanode.OrderFailure
-	(*BadBlock)(nil),           // 17: ozone.datanode.BadBlock
-	(*Disk)(nil),               // 18: ozone.datanode.Disk
-	(*HeartbeatResponse)(nil),  // 19: ozone.datanode.HeartbeatResponse
-	(*TokenKey)(nil),           // 20: ozone.datanode.TokenKey
-	(*BlockToken)(nil),         // 21: ozone.datanode.BlockToken
-	(*Order)(nil),              // 22: ozone.datanode.Order
-	(*DeleteShard)(nil),        // 23: ozone.datanode.DeleteShard
-	(*ReconcileContainer)(nil), // 24: ozone.datanode.ReconcileContainer
-	(*DeleteContainer)(nil),    // 25: ozone.datanode.DeleteContainer
-	(*DeleteBlocks)(nil),       // 26: ozone.datanode.DeleteBlocks
-	(*CloseContainer)(nil),     // 27: ozone.datanode.CloseContainer
-	(*commonpb.BlockID)(nil),   // 28: ozone.common.BlockID
-	(*commonpb.Encoding)(nil),  // 29: ozone.common.Encoding
-	(*commonpb.Node)(nil),      // 30: ozone.common.Node
+	(*ContainerReport)(nil),    // 10: ozone.datanode.ContainerReport
+	(*Heartbeat)(nil),          // 11: ozone.datanode.Heartbeat
+	(*OrderFailure)(nil),       // 12: ozone.datanode.OrderFailure
+	(*BadBlock)(nil),           // 13: ozone.datanode.BadBlock
+	(*Disk)(nil),               // 14: ozone.datanode.Disk
+	(*HeartbeatResponse)(nil),  // 15: ozone.datanode.HeartbeatResponse
+	(*TokenKey)(nil),           // 16: ozone.datanode.TokenKey
+	(*BlockToken)(nil),         // 17: ozone.datanode.BlockToken
+	(*Order)(nil),              // 18: ozone.datanode.Order
+	(*ReconcileContainer)(nil), // 19: ozone.datanode.ReconcileContainer
+	(*DeleteContainer)(nil),    // 20: ozone.datanode.DeleteContainer
+	(*DeleteBlocks)(nil),       // 21: ozone.datanode.DeleteBlocks
+	(*CloseContainer)(nil),     // 22: ozone.datanode.CloseContainer
+	(*commonpb.BlockID)(nil),   // 23: ozone.common.BlockID
+	(*commonpb.Node)(nil),      // 24: ozone.common.Node
 }
 var file_dnpb_datanode_proto_depIdxs = []int32{
-	28, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
-	28, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
+	23, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
+	23, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
 	5,  // 2: ozone.datanode.ReadResponse.location:type_name -> ozone.datanode.BlockLocation
 	6,  // 3: ozone.datanode.BlockLocation.pieces:type_name -> ozone.datanode.BlockPiece
 	9,  // 4: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
-	12, // 5: ozone.datanode.ReadShardRequest.shard:type_name -> ozone.datanode.ShardID
-	0,  // 6: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
-	29, // 7: ozone.datanode.ShardReport.encoding:type_name -> ozone.common.Encoding
-	30, // 8: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
-	13, // 9: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
-	18, // 10: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
-	16, // 11: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
-	17, // 12: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
-	14, // 13: ozone.datanode.Heartbeat.old_shards:type_name -> ozone.datanode.ShardReport
-	13, // 14: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
-	28, // 15: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	22, // 16: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
-	20, // 17: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
-	28, // 18: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
-	26, // 19: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
-	27, // 20: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
-	24, // 21: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
-	25, // 22: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
-	23, // 23: ozone.datanode.Order.delete_shard:type_name -> ozone.datanode.DeleteShard
-	30, // 24: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
-	28, // 25: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	0,  // 5: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
+	24, // 6: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
+	10, // 7: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
+	14, // 8: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
+	12, // 9: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
+	13, // 10: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
+	10, // 11: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
+	23, // 12: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
+	18, // 13: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	16, // 14: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
+	23, // 15: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
+	21, // 16: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
+	22, // 17: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
+	19, // 18: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
+	20, // 19: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
+	24, // 20: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
+	23, // 21: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_dnpb_datanode_proto_init() }
@@ -2646,12 +2252,11 @@ func file_dnpb_datanode_proto_init() {
 	if File_dnpb_datanode_proto != nil {
 		return
 	}
-	file_dnpb_datanode_proto_msgTypes[21].OneofWrappers = []any{
+	file_dnpb_datanode_proto_msgTypes[17].OneofWrappers = []any{
 		(*Order_DeleteBlocks)(nil),
 		(*Order_CloseContainer)(nil),
 		(*Order_ReconcileContainer)(nil),
 		(*Order_DeleteContainer)(nil),
-		(*Order_DeleteShard)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2659,7 +2264,7 @@ func file_dnpb_datanode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dnpb_datanode_proto_rawDesc), len(file_dnpb_datanode_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2,9 +2,6 @@ package dnpb
 
 import "fmt"
 
-// Level is the Heartbeat.level of this version.
-const Level = 2
-
 // Shard says which of the shards of a container is meant: its scheme and its number. The zero value is the replica.
 // A shard's piece of a block depends only on the block and on this value, so shards need no versions.
 type Shard uint32

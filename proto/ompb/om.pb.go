@@ -85,56 +85,6 @@ func (Operation_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{1, 0}
 }
 
-// What the client is going to write. Older clients know only replicas.
-type AllocateBlocks_Body int32
-
-const (
-	AllocateBlocks_UNKNOWN AllocateBlocks_Body = 0
-	AllocateBlocks_SMALL   AllocateBlocks_Body = 1 // at most SmallBlock bytes
-	AllocateBlocks_LARGE   AllocateBlocks_Body = 2
-)
-
-// Enum value maps for AllocateBlocks_Body.
-var (
-	AllocateBlocks_Body_name = map[int32]string{
-		0: "UNKNOWN",
-		1: "SMALL",
-		2: "LARGE",
-	}
-	AllocateBlocks_Body_value = map[string]int32{
-		"UNKNOWN": 0,
-		"SMALL":   1,
-		"LARGE":   2,
-	}
-)
-
-func (x AllocateBlocks_Body) Enum() *AllocateBlocks_Body {
-	p := new(AllocateBlocks_Body)
-	*p = x
-	return p
-}
-
-func (x AllocateBlocks_Body) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (AllocateBlocks_Body) Descriptor() protoreflect.EnumDescriptor {
-	return file_ompb_om_proto_enumTypes[1].Descriptor()
-}
-
-func (AllocateBlocks_Body) Type() protoreflect.EnumType {
-	return &file_ompb_om_proto_enumTypes[1]
-}
-
-func (x AllocateBlocks_Body) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use AllocateBlocks_Body.Descriptor instead.
-func (AllocateBlocks_Body) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73, 0}
-}
-
 type ControlReplication_Action int32
 
 const (
@@ -174,11 +124,11 @@ func (x ControlReplication_Action) String() string {
 }
 
 func (ControlReplication_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_ompb_om_proto_enumTypes[2].Descriptor()
+	return file_ompb_om_proto_enumTypes[1].Descriptor()
 }
 
 func (ControlReplication_Action) Type() protoreflect.EnumType {
-	return &file_ompb_om_proto_enumTypes[2]
+	return &file_ompb_om_proto_enumTypes[1]
 }
 
 func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
@@ -187,7 +137,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96, 0}
 }
 
 type Problem_Severity int32
@@ -223,11 +173,11 @@ func (x Problem_Severity) String() string {
 }
 
 func (Problem_Severity) Descriptor() protoreflect.EnumDescriptor {
-	return file_ompb_om_proto_enumTypes[3].Descriptor()
+	return file_ompb_om_proto_enumTypes[2].Descriptor()
 }
 
 func (Problem_Severity) Type() protoreflect.EnumType {
-	return &file_ompb_om_proto_enumTypes[3]
+	return &file_ompb_om_proto_enumTypes[2]
 }
 
 func (x Problem_Severity) Number() protoreflect.EnumNumber {
@@ -236,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108, 0}
 }
 
 type ChangeGroup_Action int32
@@ -278,11 +228,11 @@ func (x ChangeGroup_Action) String() string {
 }
 
 func (ChangeGroup_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_ompb_om_proto_enumTypes[4].Descriptor()
+	return file_ompb_om_proto_enumTypes[3].Descriptor()
 }
 
 func (ChangeGroup_Action) Type() protoreflect.EnumType {
-	return &file_ompb_om_proto_enumTypes[4]
+	return &file_ompb_om_proto_enumTypes[3]
 }
 
 func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
@@ -291,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113, 0}
 }
 
 type GetSecret_Action int32
@@ -330,11 +280,11 @@ func (x GetSecret_Action) String() string {
 }
 
 func (GetSecret_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_ompb_om_proto_enumTypes[5].Descriptor()
+	return file_ompb_om_proto_enumTypes[4].Descriptor()
 }
 
 func (GetSecret_Action) Type() protoreflect.EnumType {
-	return &file_ompb_om_proto_enumTypes[5]
+	return &file_ompb_om_proto_enumTypes[4]
 }
 
 func (x GetSecret_Action) Number() protoreflect.EnumNumber {
@@ -343,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147, 0}
 }
 
 type Request struct {
@@ -5236,26 +5186,24 @@ func (x *Lifecycle) GetTransitionMinimum() string {
 }
 
 type LifecycleRule struct {
-	state                 protoimpl.MessageState `protogen:"open.v1"`
-	Id                    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Enabled               bool                   `protobuf:"varint,2,opt,name=enabled,proto3" json:"enabled,omitempty"`
-	Prefix                string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Tags                  map[string]string      `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	LargerThan            *uint64                `protobuf:"varint,5,opt,name=larger_than,json=largerThan,proto3,oneof" json:"larger_than,omitempty"` // bytes
-	SmallerThan           *uint64                `protobuf:"varint,6,opt,name=smaller_than,json=smallerThan,proto3,oneof" json:"smaller_than,omitempty"`
-	ExpireDays            uint32                 `protobuf:"varint,7,opt,name=expire_days,json=expireDays,proto3" json:"expire_days,omitempty"`
-	ExpireDateNs          int64                  `protobuf:"varint,8,opt,name=expire_date_ns,json=expireDateNs,proto3" json:"expire_date_ns,omitempty"`
-	ExpireDeleteMarker    *bool                  `protobuf:"varint,9,opt,name=expire_delete_marker,json=expireDeleteMarker,proto3,oneof" json:"expire_delete_marker,omitempty"`
-	NoncurrentDays        uint32                 `protobuf:"varint,10,opt,name=noncurrent_days,json=noncurrentDays,proto3" json:"noncurrent_days,omitempty"`
-	NoncurrentKeep        uint32                 `protobuf:"varint,11,opt,name=noncurrent_keep,json=noncurrentKeep,proto3" json:"noncurrent_keep,omitempty"` // NewerNoncurrentVersions
-	AbortUploadDays       uint32                 `protobuf:"varint,12,opt,name=abort_upload_days,json=abortUploadDays,proto3" json:"abort_upload_days,omitempty"`
-	V1Prefix              bool                   `protobuf:"varint,13,opt,name=v1_prefix,json=v1Prefix,proto3" json:"v1_prefix,omitempty"`    // the prefix is in the rule itself, not in a filter
-	FilterAnd             bool                   `protobuf:"varint,14,opt,name=filter_and,json=filterAnd,proto3" json:"filter_and,omitempty"` // the filter is written with And
-	Transitions           []*Transition          `protobuf:"bytes,15,rep,name=transitions,proto3" json:"transitions,omitempty"`               // stored and returned, but not executed
-	NoncurrentTransitions []*Transition          `protobuf:"bytes,16,rep,name=noncurrent_transitions,json=noncurrentTransitions,proto3" json:"noncurrent_transitions,omitempty"`
-	HasFilterPrefix       bool                   `protobuf:"varint,17,opt,name=has_filter_prefix,json=hasFilterPrefix,proto3" json:"has_filter_prefix,omitempty"` // Filter has a Prefix, perhaps an empty one
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Id                 string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Enabled            bool                   `protobuf:"varint,2,opt,name=enabled,proto3" json:"enabled,omitempty"`
+	Prefix             string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Tags               map[string]string      `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	LargerThan         *uint64                `protobuf:"varint,5,opt,name=larger_than,json=largerThan,proto3,oneof" json:"larger_than,omitempty"` // bytes
+	SmallerThan        *uint64                `protobuf:"varint,6,opt,name=smaller_than,json=smallerThan,proto3,oneof" json:"smaller_than,omitempty"`
+	ExpireDays         uint32                 `protobuf:"varint,7,opt,name=expire_days,json=expireDays,proto3" json:"expire_days,omitempty"`
+	ExpireDateNs       int64                  `protobuf:"varint,8,opt,name=expire_date_ns,json=expireDateNs,proto3" json:"expire_date_ns,omitempty"`
+	ExpireDeleteMarker *bool                  `protobuf:"varint,9,opt,name=expire_delete_marker,json=expireDeleteMarker,proto3,oneof" json:"expire_delete_marker,omitempty"`
+	NoncurrentDays     uint32                 `protobuf:"varint,10,opt,name=noncurrent_days,json=noncurrentDays,proto3" json:"noncurrent_days,omitempty"`
+	NoncurrentKeep     uint32                 `protobuf:"varint,11,opt,name=noncurrent_keep,json=noncurrentKeep,proto3" json:"noncurrent_keep,omitempty"` // NewerNoncurrentVersions
+	AbortUploadDays    uint32                 `protobuf:"varint,12,opt,name=abort_upload_days,json=abortUploadDays,proto3" json:"abort_upload_days,omitempty"`
+	V1Prefix           bool                   `protobuf:"varint,13,opt,name=v1_prefix,json=v1Prefix,proto3" json:"v1_prefix,omitempty"`                        // the prefix is in the rule itself, not in a filter
+	FilterAnd          bool                   `protobuf:"varint,14,opt,name=filter_and,json=filterAnd,proto3" json:"filter_and,omitempty"`                     // the filter is written with And
+	HasFilterPrefix    bool                   `protobuf:"varint,17,opt,name=has_filter_prefix,json=hasFilterPrefix,proto3" json:"has_filter_prefix,omitempty"` // Filter has a Prefix, perhaps an empty one
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *LifecycleRule) Reset() {
@@ -5386,93 +5334,11 @@ func (x *LifecycleRule) GetFilterAnd() bool {
 	return false
 }
 
-func (x *LifecycleRule) GetTransitions() []*Transition {
-	if x != nil {
-		return x.Transitions
-	}
-	return nil
-}
-
-func (x *LifecycleRule) GetNoncurrentTransitions() []*Transition {
-	if x != nil {
-		return x.NoncurrentTransitions
-	}
-	return nil
-}
-
 func (x *LifecycleRule) GetHasFilterPrefix() bool {
 	if x != nil {
 		return x.HasFilterPrefix
 	}
 	return false
-}
-
-type Transition struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Days          uint32                 `protobuf:"varint,1,opt,name=days,proto3" json:"days,omitempty"`
-	DateNs        int64                  `protobuf:"varint,2,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"`
-	StorageClass  string                 `protobuf:"bytes,3,opt,name=storage_class,json=storageClass,proto3" json:"storage_class,omitempty"`
-	NewerVersions uint32                 `protobuf:"varint,4,opt,name=newer_versions,json=newerVersions,proto3" json:"newer_versions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Transition) Reset() {
-	*x = Transition{}
-	mi := &file_ompb_om_proto_msgTypes[33]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Transition) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Transition) ProtoMessage() {}
-
-func (x *Transition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[33]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Transition.ProtoReflect.Descriptor instead.
-func (*Transition) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{33}
-}
-
-func (x *Transition) GetDays() uint32 {
-	if x != nil {
-		return x.Days
-	}
-	return 0
-}
-
-func (x *Transition) GetDateNs() int64 {
-	if x != nil {
-		return x.DateNs
-	}
-	return 0
-}
-
-func (x *Transition) GetStorageClass() string {
-	if x != nil {
-		return x.StorageClass
-	}
-	return ""
-}
-
-func (x *Transition) GetNewerVersions() uint32 {
-	if x != nil {
-		return x.NewerVersions
-	}
-	return 0
 }
 
 // Notification is the content of the notification document.
@@ -5485,7 +5351,7 @@ type Notification struct {
 
 func (x *Notification) Reset() {
 	*x = Notification{}
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5497,7 +5363,7 @@ func (x *Notification) String() string {
 func (*Notification) ProtoMessage() {}
 
 func (x *Notification) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5510,7 +5376,7 @@ func (x *Notification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notification.ProtoReflect.Descriptor instead.
 func (*Notification) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{34}
+	return file_ompb_om_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Notification) GetTargets() []*NotificationTarget {
@@ -5534,7 +5400,7 @@ type NotificationTarget struct {
 
 func (x *NotificationTarget) Reset() {
 	*x = NotificationTarget{}
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5412,7 @@ func (x *NotificationTarget) String() string {
 func (*NotificationTarget) ProtoMessage() {}
 
 func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +5425,7 @@ func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationTarget.ProtoReflect.Descriptor instead.
 func (*NotificationTarget) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{35}
+	return file_ompb_om_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NotificationTarget) GetId() string {
@@ -5614,7 +5480,7 @@ type BucketList struct {
 
 func (x *BucketList) Reset() {
 	*x = BucketList{}
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +5492,7 @@ func (x *BucketList) String() string {
 func (*BucketList) ProtoMessage() {}
 
 func (x *BucketList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +5505,7 @@ func (x *BucketList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketList.ProtoReflect.Descriptor instead.
 func (*BucketList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{36}
+	return file_ompb_om_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BucketList) GetBuckets() []*BucketInfo {
@@ -5669,7 +5535,7 @@ type KeyMeta struct {
 
 func (x *KeyMeta) Reset() {
 	*x = KeyMeta{}
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5681,7 +5547,7 @@ func (x *KeyMeta) String() string {
 func (*KeyMeta) ProtoMessage() {}
 
 func (x *KeyMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5694,7 +5560,7 @@ func (x *KeyMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyMeta.ProtoReflect.Descriptor instead.
 func (*KeyMeta) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{37}
+	return file_ompb_om_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeyMeta) GetMetadata() map[string]string {
@@ -5738,7 +5604,7 @@ type Checksum struct {
 
 func (x *Checksum) Reset() {
 	*x = Checksum{}
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5750,7 +5616,7 @@ func (x *Checksum) String() string {
 func (*Checksum) ProtoMessage() {}
 
 func (x *Checksum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5763,7 +5629,7 @@ func (x *Checksum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checksum.ProtoReflect.Descriptor instead.
 func (*Checksum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{38}
+	return file_ompb_om_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Checksum) GetAlgorithm() string {
@@ -5801,7 +5667,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5813,7 +5679,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5826,7 +5692,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{39}
+	return file_ompb_om_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Part) GetNumber() uint32 {
@@ -5907,7 +5773,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +5785,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +5798,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{40}
+	return file_ompb_om_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeyInfo) GetKey() string {
@@ -6137,7 +6003,7 @@ type Appends struct {
 
 func (x *Appends) Reset() {
 	*x = Appends{}
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6149,7 +6015,7 @@ func (x *Appends) String() string {
 func (*Appends) ProtoMessage() {}
 
 func (x *Appends) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6162,7 +6028,7 @@ func (x *Appends) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appends.ProtoReflect.Descriptor instead.
 func (*Appends) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{41}
+	return file_ompb_om_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Appends) GetParts() uint32 {
@@ -6197,7 +6063,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6209,7 +6075,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6222,7 +6088,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{42}
+	return file_ompb_om_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Retention) GetMode() string {
@@ -6261,7 +6127,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6273,7 +6139,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6286,7 +6152,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{43}
+	return file_ompb_om_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Encryption) GetKind() string {
@@ -6379,7 +6245,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6391,7 +6257,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6404,7 +6270,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{44}
+	return file_ompb_om_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Condition) GetIfMatch() []string {
@@ -6491,7 +6357,7 @@ type CommitKey struct {
 
 func (x *CommitKey) Reset() {
 	*x = CommitKey{}
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6503,7 +6369,7 @@ func (x *CommitKey) String() string {
 func (*CommitKey) ProtoMessage() {}
 
 func (x *CommitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6516,7 +6382,7 @@ func (x *CommitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKey.ProtoReflect.Descriptor instead.
 func (*CommitKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{45}
+	return file_ompb_om_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CommitKey) GetRef() *BucketRef {
@@ -6661,7 +6527,7 @@ type GetKey struct {
 
 func (x *GetKey) Reset() {
 	*x = GetKey{}
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6673,7 +6539,7 @@ func (x *GetKey) String() string {
 func (*GetKey) ProtoMessage() {}
 
 func (x *GetKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6686,7 +6552,7 @@ func (x *GetKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKey.ProtoReflect.Descriptor instead.
 func (*GetKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{46}
+	return file_ompb_om_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetKey) GetRef() *BucketRef {
@@ -6748,7 +6614,7 @@ type KeyResult struct {
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6626,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6639,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{47}
+	return file_ompb_om_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *KeyResult) GetKey() *KeyInfo {
@@ -6835,7 +6701,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6847,7 +6713,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6860,7 +6726,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+	return file_ompb_om_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Replicas) GetNodes() []*commonpb.Node {
@@ -6893,7 +6759,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +6771,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +6784,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+	return file_ompb_om_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListKeys) GetRef() *BucketRef {
@@ -6985,8 +6851,7 @@ type KeyList struct {
 	CommonPrefixes []string               `protobuf:"bytes,2,rep,name=common_prefixes,json=commonPrefixes,proto3" json:"common_prefixes,omitempty"`
 	Truncated      bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	Next           string                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"` // last key or common prefix of this page: `after` for the next page
-	// With `at`: the At.index that it stands for. 0 means that an older om has ignored `at` and
-	// answered with the present, which the client must treat as NOT_SUPPORTED_OPERATION.
+	// With `at`: the At.index that it stands for.
 	AtIndex       uint64 `protobuf:"varint,220,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6994,7 +6859,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7006,7 +6871,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7019,7 +6884,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+	return file_ompb_om_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KeyList) GetKeys() []*KeyInfo {
@@ -7074,7 +6939,7 @@ type ListVersions struct {
 
 func (x *ListVersions) Reset() {
 	*x = ListVersions{}
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7086,7 +6951,7 @@ func (x *ListVersions) String() string {
 func (*ListVersions) ProtoMessage() {}
 
 func (x *ListVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7099,7 +6964,7 @@ func (x *ListVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
 func (*ListVersions) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+	return file_ompb_om_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListVersions) GetRef() *BucketRef {
@@ -7171,7 +7036,7 @@ type VersionList struct {
 
 func (x *VersionList) Reset() {
 	*x = VersionList{}
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7183,7 +7048,7 @@ func (x *VersionList) String() string {
 func (*VersionList) ProtoMessage() {}
 
 func (x *VersionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7196,7 +7061,7 @@ func (x *VersionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionList.ProtoReflect.Descriptor instead.
 func (*VersionList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+	return file_ompb_om_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *VersionList) GetVersions() []*KeyInfo {
@@ -7246,7 +7111,7 @@ type DeleteKeys struct {
 
 func (x *DeleteKeys) Reset() {
 	*x = DeleteKeys{}
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7123,7 @@ func (x *DeleteKeys) String() string {
 func (*DeleteKeys) ProtoMessage() {}
 
 func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7136,7 @@ func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeys.ProtoReflect.Descriptor instead.
 func (*DeleteKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+	return file_ompb_om_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteKeys) GetRef() *BucketRef {
@@ -7322,7 +7187,7 @@ type KeyToDelete struct {
 
 func (x *KeyToDelete) Reset() {
 	*x = KeyToDelete{}
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7334,7 +7199,7 @@ func (x *KeyToDelete) String() string {
 func (*KeyToDelete) ProtoMessage() {}
 
 func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7347,7 +7212,7 @@ func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToDelete.ProtoReflect.Descriptor instead.
 func (*KeyToDelete) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+	return file_ompb_om_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *KeyToDelete) GetKey() string {
@@ -7429,7 +7294,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7441,7 +7306,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7454,7 +7319,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{55}
+	return file_ompb_om_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -7478,7 +7343,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7490,7 +7355,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7503,7 +7368,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{56}
+	return file_ompb_om_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteResult) GetKey() string {
@@ -7577,7 +7442,7 @@ type CopyKey struct {
 
 func (x *CopyKey) Reset() {
 	*x = CopyKey{}
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7589,7 +7454,7 @@ func (x *CopyKey) String() string {
 func (*CopyKey) ProtoMessage() {}
 
 func (x *CopyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7602,7 +7467,7 @@ func (x *CopyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyKey.ProtoReflect.Descriptor instead.
 func (*CopyKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{57}
+	return file_ompb_om_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CopyKey) GetSource() *BucketRef {
@@ -7749,7 +7614,7 @@ type RenameKey struct {
 
 func (x *RenameKey) Reset() {
 	*x = RenameKey{}
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7761,7 +7626,7 @@ func (x *RenameKey) String() string {
 func (*RenameKey) ProtoMessage() {}
 
 func (x *RenameKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7774,7 +7639,7 @@ func (x *RenameKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameKey.ProtoReflect.Descriptor instead.
 func (*RenameKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{58}
+	return file_ompb_om_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RenameKey) GetRef() *BucketRef {
@@ -7847,7 +7712,7 @@ type SetKeyTags struct {
 
 func (x *SetKeyTags) Reset() {
 	*x = SetKeyTags{}
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7859,7 +7724,7 @@ func (x *SetKeyTags) String() string {
 func (*SetKeyTags) ProtoMessage() {}
 
 func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7872,7 +7737,7 @@ func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyTags.ProtoReflect.Descriptor instead.
 func (*SetKeyTags) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{59}
+	return file_ompb_om_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetKeyTags) GetRef() *BucketRef {
@@ -7931,7 +7796,7 @@ type SetKeyACL struct {
 
 func (x *SetKeyACL) Reset() {
 	*x = SetKeyACL{}
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7943,7 +7808,7 @@ func (x *SetKeyACL) String() string {
 func (*SetKeyACL) ProtoMessage() {}
 
 func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7956,7 +7821,7 @@ func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyACL.ProtoReflect.Descriptor instead.
 func (*SetKeyACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{60}
+	return file_ompb_om_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetKeyACL) GetRef() *BucketRef {
@@ -8020,7 +7885,7 @@ type SetKeyLock struct {
 
 func (x *SetKeyLock) Reset() {
 	*x = SetKeyLock{}
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8032,7 +7897,7 @@ func (x *SetKeyLock) String() string {
 func (*SetKeyLock) ProtoMessage() {}
 
 func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8045,7 +7910,7 @@ func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyLock.ProtoReflect.Descriptor instead.
 func (*SetKeyLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{61}
+	return file_ompb_om_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetKeyLock) GetRef() *BucketRef {
@@ -8146,7 +8011,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8158,7 +8023,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8171,7 +8036,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{62}
+	return file_ompb_om_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CreateUpload) GetRef() *BucketRef {
@@ -8294,7 +8159,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8306,7 +8171,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8319,7 +8184,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{63}
+	return file_ompb_om_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UploadInfo) GetCounted() bool {
@@ -8474,7 +8339,7 @@ type GetUpload struct {
 
 func (x *GetUpload) Reset() {
 	*x = GetUpload{}
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8486,7 +8351,7 @@ func (x *GetUpload) String() string {
 func (*GetUpload) ProtoMessage() {}
 
 func (x *GetUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8499,7 +8364,7 @@ func (x *GetUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpload.ProtoReflect.Descriptor instead.
 func (*GetUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{64}
+	return file_ompb_om_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetUpload) GetRef() *BucketRef {
@@ -8549,7 +8414,7 @@ type CommitPart struct {
 
 func (x *CommitPart) Reset() {
 	*x = CommitPart{}
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8561,7 +8426,7 @@ func (x *CommitPart) String() string {
 func (*CommitPart) ProtoMessage() {}
 
 func (x *CommitPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8574,7 +8439,7 @@ func (x *CommitPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPart.ProtoReflect.Descriptor instead.
 func (*CommitPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{65}
+	return file_ompb_om_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CommitPart) GetRef() *BucketRef {
@@ -8669,7 +8534,7 @@ type PartInfo struct {
 
 func (x *PartInfo) Reset() {
 	*x = PartInfo{}
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8681,7 +8546,7 @@ func (x *PartInfo) String() string {
 func (*PartInfo) ProtoMessage() {}
 
 func (x *PartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8694,7 +8559,7 @@ func (x *PartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartInfo.ProtoReflect.Descriptor instead.
 func (*PartInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{66}
+	return file_ompb_om_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PartInfo) GetNumber() uint32 {
@@ -8760,7 +8625,7 @@ type ListParts struct {
 
 func (x *ListParts) Reset() {
 	*x = ListParts{}
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8772,7 +8637,7 @@ func (x *ListParts) String() string {
 func (*ListParts) ProtoMessage() {}
 
 func (x *ListParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8785,7 +8650,7 @@ func (x *ListParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParts.ProtoReflect.Descriptor instead.
 func (*ListParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{67}
+	return file_ompb_om_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListParts) GetRef() *BucketRef {
@@ -8841,7 +8706,7 @@ type PartList struct {
 
 func (x *PartList) Reset() {
 	*x = PartList{}
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8853,7 +8718,7 @@ func (x *PartList) String() string {
 func (*PartList) ProtoMessage() {}
 
 func (x *PartList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8866,7 +8731,7 @@ func (x *PartList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartList.ProtoReflect.Descriptor instead.
 func (*PartList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{68}
+	return file_ompb_om_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PartList) GetParts() []*PartInfo {
@@ -8909,7 +8774,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8921,7 +8786,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8934,7 +8799,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{69}
+	return file_ompb_om_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CompleteUpload) GetRef() *BucketRef {
@@ -9026,7 +8891,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9038,7 +8903,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9051,7 +8916,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{70}
+	return file_ompb_om_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AbortUpload) GetRef() *BucketRef {
@@ -9097,7 +8962,7 @@ type ListUploads struct {
 
 func (x *ListUploads) Reset() {
 	*x = ListUploads{}
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9109,7 +8974,7 @@ func (x *ListUploads) String() string {
 func (*ListUploads) ProtoMessage() {}
 
 func (x *ListUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9122,7 +8987,7 @@ func (x *ListUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploads.ProtoReflect.Descriptor instead.
 func (*ListUploads) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71}
+	return file_ompb_om_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListUploads) GetRef() *BucketRef {
@@ -9187,7 +9052,7 @@ type UploadList struct {
 
 func (x *UploadList) Reset() {
 	*x = UploadList{}
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9199,7 +9064,7 @@ func (x *UploadList) String() string {
 func (*UploadList) ProtoMessage() {}
 
 func (x *UploadList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9212,7 +9077,7 @@ func (x *UploadList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadList.ProtoReflect.Descriptor instead.
 func (*UploadList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{72}
+	return file_ompb_om_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UploadList) GetUploads() []*UploadInfo {
@@ -9261,15 +9126,15 @@ type AllocateBlocks struct {
 	// The scheme was chosen for this write, so the blocks keep it whatever their bucket has.
 	FixedScheme bool `protobuf:"varint,201,opt,name=fixed_scheme,json=fixedScheme,proto3" json:"fixed_scheme,omitempty"`
 	// Some of exclude_nodes are only full, which is no reason for fewer replicas.
-	ExcludesFullNodes bool                `protobuf:"varint,340,opt,name=excludes_full_nodes,json=excludesFullNodes,proto3" json:"excludes_full_nodes,omitempty"`
-	Body              AllocateBlocks_Body `protobuf:"varint,202,opt,name=body,proto3,enum=ozone.om.AllocateBlocks_Body" json:"body,omitempty"`
+	ExcludesFullNodes bool `protobuf:"varint,340,opt,name=excludes_full_nodes,json=excludesFullNodes,proto3" json:"excludes_full_nodes,omitempty"`
+	Small             bool `protobuf:"varint,202,opt,name=small,proto3" json:"small,omitempty"` // each block has at most SmallBlock bytes
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *AllocateBlocks) Reset() {
 	*x = AllocateBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9281,7 +9146,7 @@ func (x *AllocateBlocks) String() string {
 func (*AllocateBlocks) ProtoMessage() {}
 
 func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9294,7 +9159,7 @@ func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateBlocks.ProtoReflect.Descriptor instead.
 func (*AllocateBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73}
+	return file_ompb_om_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AllocateBlocks) GetCount() uint32 {
@@ -9346,11 +9211,11 @@ func (x *AllocateBlocks) GetExcludesFullNodes() bool {
 	return false
 }
 
-func (x *AllocateBlocks) GetBody() AllocateBlocks_Body {
+func (x *AllocateBlocks) GetSmall() bool {
 	if x != nil {
-		return x.Body
+		return x.Small
 	}
-	return AllocateBlocks_UNKNOWN
+	return false
 }
 
 type BlockLeases struct {
@@ -9365,7 +9230,7 @@ type BlockLeases struct {
 
 func (x *BlockLeases) Reset() {
 	*x = BlockLeases{}
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9377,7 +9242,7 @@ func (x *BlockLeases) String() string {
 func (*BlockLeases) ProtoMessage() {}
 
 func (x *BlockLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9390,7 +9255,7 @@ func (x *BlockLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLeases.ProtoReflect.Descriptor instead.
 func (*BlockLeases) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{74}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *BlockLeases) GetLeases() []*BlockLease {
@@ -9434,7 +9299,7 @@ type BlockLease struct {
 
 func (x *BlockLease) Reset() {
 	*x = BlockLease{}
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9446,7 +9311,7 @@ func (x *BlockLease) String() string {
 func (*BlockLease) ProtoMessage() {}
 
 func (x *BlockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9459,7 +9324,7 @@ func (x *BlockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLease.ProtoReflect.Descriptor instead.
 func (*BlockLease) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{75}
+	return file_ompb_om_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *BlockLease) GetId() *commonpb.BlockID {
@@ -9510,7 +9375,7 @@ type ReportBadReplica struct {
 
 func (x *ReportBadReplica) Reset() {
 	*x = ReportBadReplica{}
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9522,7 +9387,7 @@ func (x *ReportBadReplica) String() string {
 func (*ReportBadReplica) ProtoMessage() {}
 
 func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9535,7 +9400,7 @@ func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBadReplica.ProtoReflect.Descriptor instead.
 func (*ReportBadReplica) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{76}
+	return file_ompb_om_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReportBadReplica) GetBlock() *commonpb.BlockID {
@@ -9577,7 +9442,7 @@ type KeepBlocks struct {
 
 func (x *KeepBlocks) Reset() {
 	*x = KeepBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9589,7 +9454,7 @@ func (x *KeepBlocks) String() string {
 func (*KeepBlocks) ProtoMessage() {}
 
 func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9602,7 +9467,7 @@ func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepBlocks.ProtoReflect.Descriptor instead.
 func (*KeepBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{77}
+	return file_ompb_om_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *KeepBlocks) GetBlocks() []*commonpb.BlockID {
@@ -9623,7 +9488,7 @@ type ReleaseBlocks struct {
 
 func (x *ReleaseBlocks) Reset() {
 	*x = ReleaseBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9635,7 +9500,7 @@ func (x *ReleaseBlocks) String() string {
 func (*ReleaseBlocks) ProtoMessage() {}
 
 func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9648,7 +9513,7 @@ func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBlocks.ProtoReflect.Descriptor instead.
 func (*ReleaseBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{78}
+	return file_ompb_om_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReleaseBlocks) GetBlocks() []*commonpb.Block {
@@ -9691,7 +9556,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9703,7 +9568,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9716,7 +9581,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{79}
+	return file_ompb_om_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ContainerInfo) GetId() uint64 {
@@ -9856,7 +9721,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9868,7 +9733,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9881,7 +9746,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{80}
+	return file_ompb_om_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReplicaInfo) GetNode() string {
@@ -9956,7 +9821,7 @@ type GetContainer struct {
 
 func (x *GetContainer) Reset() {
 	*x = GetContainer{}
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9968,7 +9833,7 @@ func (x *GetContainer) String() string {
 func (*GetContainer) ProtoMessage() {}
 
 func (x *GetContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9981,7 +9846,7 @@ func (x *GetContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContainer.ProtoReflect.Descriptor instead.
 func (*GetContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{81}
+	return file_ompb_om_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *GetContainer) GetContainer() uint64 {
@@ -10000,7 +9865,7 @@ type CloseContainerNow struct {
 
 func (x *CloseContainerNow) Reset() {
 	*x = CloseContainerNow{}
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10012,7 +9877,7 @@ func (x *CloseContainerNow) String() string {
 func (*CloseContainerNow) ProtoMessage() {}
 
 func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10025,7 +9890,7 @@ func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainerNow.ProtoReflect.Descriptor instead.
 func (*CloseContainerNow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{82}
+	return file_ompb_om_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CloseContainerNow) GetContainer() uint64 {
@@ -10048,7 +9913,7 @@ type ListContainerBlocks struct {
 
 func (x *ListContainerBlocks) Reset() {
 	*x = ListContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10060,7 +9925,7 @@ func (x *ListContainerBlocks) String() string {
 func (*ListContainerBlocks) ProtoMessage() {}
 
 func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10073,7 +9938,7 @@ func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ListContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{83}
+	return file_ompb_om_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListContainerBlocks) GetContainer() uint64 {
@@ -10110,7 +9975,7 @@ type ContainerBlocks struct {
 
 func (x *ContainerBlocks) Reset() {
 	*x = ContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10122,7 +9987,7 @@ func (x *ContainerBlocks) String() string {
 func (*ContainerBlocks) ProtoMessage() {}
 
 func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10135,7 +10000,7 @@ func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{84}
+	return file_ompb_om_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ContainerBlocks) GetContainer() *ContainerInfo {
@@ -10186,7 +10051,7 @@ type ContainerBlock struct {
 
 func (x *ContainerBlock) Reset() {
 	*x = ContainerBlock{}
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10198,7 +10063,7 @@ func (x *ContainerBlock) String() string {
 func (*ContainerBlock) ProtoMessage() {}
 
 func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10211,7 +10076,7 @@ func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlock.ProtoReflect.Descriptor instead.
 func (*ContainerBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{85}
+	return file_ompb_om_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ContainerBlock) GetLocal() uint64 {
@@ -10259,7 +10124,7 @@ type GetReplication struct {
 
 func (x *GetReplication) Reset() {
 	*x = GetReplication{}
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10271,7 +10136,7 @@ func (x *GetReplication) String() string {
 func (*GetReplication) ProtoMessage() {}
 
 func (x *GetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10284,7 +10149,7 @@ func (x *GetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReplication.ProtoReflect.Descriptor instead.
 func (*GetReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{86}
+	return file_ompb_om_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *GetReplication) GetPlan() *Plan {
@@ -10305,7 +10170,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10317,7 +10182,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10330,7 +10195,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{87}
+	return file_ompb_om_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Plan) GetNodeStates() map[string]string {
@@ -10365,7 +10230,7 @@ type PlannedStep struct {
 
 func (x *PlannedStep) Reset() {
 	*x = PlannedStep{}
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10377,7 +10242,7 @@ func (x *PlannedStep) String() string {
 func (*PlannedStep) ProtoMessage() {}
 
 func (x *PlannedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10390,7 +10255,7 @@ func (x *PlannedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedStep.ProtoReflect.Descriptor instead.
 func (*PlannedStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{88}
+	return file_ompb_om_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PlannedStep) GetWhat() string {
@@ -10479,7 +10344,7 @@ type ReplicationReport struct {
 
 func (x *ReplicationReport) Reset() {
 	*x = ReplicationReport{}
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10491,7 +10356,7 @@ func (x *ReplicationReport) String() string {
 func (*ReplicationReport) ProtoMessage() {}
 
 func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10504,7 +10369,7 @@ func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationReport.ProtoReflect.Descriptor instead.
 func (*ReplicationReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{89}
+	return file_ompb_om_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReplicationReport) GetRunning() bool {
@@ -10613,7 +10478,7 @@ type EncodingReport struct {
 	Conversions uint32 `protobuf:"varint,8,opt,name=conversions,proto3" json:"conversions,omitempty"` // in progress
 	// Waiting containers by what they wait for: "close" (it is open),
 	// "repair", "datanodes" (too few are healthy and
-	// have space), "upgrade", "turn" (it is being converted, or others are).
+	// have space), "turn" (it is being converted, or others are).
 	WaitingFor    map[string]uint64  `protobuf:"bytes,9,rep,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	ByScheme      map[string]*Stored `protobuf:"bytes,10,rep,name=by_scheme,json=byScheme,proto3" json:"by_scheme,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // containers with shards, by the name of their present scheme
 	WithoutSpare  uint64             `protobuf:"varint,11,opt,name=without_spare,json=withoutSpare,proto3" json:"without_spare,omitempty"`                                                              // containers with a shard that is lost or has to move, and no datanode for it
@@ -10624,7 +10489,7 @@ type EncodingReport struct {
 
 func (x *EncodingReport) Reset() {
 	*x = EncodingReport{}
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10636,7 +10501,7 @@ func (x *EncodingReport) String() string {
 func (*EncodingReport) ProtoMessage() {}
 
 func (x *EncodingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10649,7 +10514,7 @@ func (x *EncodingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingReport.ProtoReflect.Descriptor instead.
 func (*EncodingReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{90}
+	return file_ompb_om_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *EncodingReport) GetDefaultScheme() string {
@@ -10748,7 +10613,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10760,7 +10625,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10773,7 +10638,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{91}
+	return file_ompb_om_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -10811,7 +10676,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10823,7 +10688,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10836,7 +10701,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{92}
+	return file_ompb_om_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -10870,7 +10735,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10882,7 +10747,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10895,7 +10760,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{93}
+	return file_ompb_om_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -10930,7 +10795,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10942,7 +10807,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10955,7 +10820,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{94}
+	return file_ompb_om_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -11030,7 +10895,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11042,7 +10907,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11055,7 +10920,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95}
+	return file_ompb_om_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -11080,7 +10945,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +10957,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +10970,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -11167,7 +11032,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11179,7 +11044,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11192,7 +11057,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -11219,7 +11084,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11231,7 +11096,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11244,7 +11109,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -11271,7 +11136,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11283,7 +11148,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11296,7 +11161,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -11337,7 +11202,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11349,7 +11214,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11362,7 +11227,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -11470,7 +11335,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11482,7 +11347,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11495,7 +11360,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -11548,7 +11413,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11560,7 +11425,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11573,7 +11438,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 type NodeList struct {
@@ -11585,7 +11450,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11597,7 +11462,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11610,7 +11475,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -11629,7 +11494,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11641,7 +11506,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11654,7 +11519,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 type ClusterStatus struct {
@@ -11684,7 +11549,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11696,7 +11561,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11709,7 +11574,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ClusterStatus) GetProblems() []*Problem {
@@ -11855,7 +11720,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11867,7 +11732,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11880,7 +11745,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -11951,7 +11816,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11963,7 +11828,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11976,7 +11841,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -12010,7 +11875,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12022,7 +11887,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12035,7 +11900,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -12065,7 +11930,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12077,7 +11942,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12090,7 +11955,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -12141,7 +12006,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12153,7 +12018,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12166,7 +12031,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -12193,7 +12058,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12205,7 +12070,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12218,7 +12083,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 type GroupInfo struct {
@@ -12251,7 +12116,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12263,7 +12128,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12276,7 +12141,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -12435,7 +12300,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12447,7 +12312,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12460,7 +12325,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -12511,7 +12376,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12523,7 +12388,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12536,7 +12401,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -12575,7 +12440,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12587,7 +12452,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12600,7 +12465,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 type RoleList struct {
@@ -12616,7 +12481,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12628,7 +12493,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12641,7 +12506,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -12693,7 +12558,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12705,7 +12570,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12718,7 +12583,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Role) GetId() string {
@@ -12790,7 +12655,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12802,7 +12667,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12815,7 +12680,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GetBackup) GetId() string {
@@ -12900,7 +12765,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12912,7 +12777,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12925,7 +12790,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *BackupPart) GetId() string {
@@ -12970,7 +12835,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12982,7 +12847,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12995,7 +12860,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -13015,7 +12880,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13027,7 +12892,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13040,7 +12905,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -13060,7 +12925,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13072,7 +12937,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13085,7 +12950,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -13113,7 +12978,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13125,7 +12990,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13138,7 +13003,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -13172,7 +13037,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13184,7 +13049,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13197,7 +13062,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -13225,7 +13090,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13237,7 +13102,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13250,7 +13115,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -13273,7 +13138,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13285,7 +13150,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13298,7 +13163,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -13346,7 +13211,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13358,7 +13223,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13371,7 +13236,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -13397,7 +13262,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13409,7 +13274,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13422,7 +13287,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -13445,7 +13310,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13457,7 +13322,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13470,7 +13335,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -13497,20 +13362,18 @@ func (x *SetContainerReplicas) GetRemove() []string {
 // SetContainerShards changes what a closed container consists of: shards in place of replicas, shards of another
 // scheme, the same shards on other nodes, or again replicas. It sets the replication to THREE.
 type SetContainerShards struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Container uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	// At most one of these is set. With neither, each node has a replica.
-	OldEncoding   *commonpb.Encoding `protobuf:"bytes,2,opt,name=old_encoding,json=oldEncoding,proto3" json:"old_encoding,omitempty"` // with an epoch
-	Encoding      *commonpb.Encoding `protobuf:"bytes,5,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Nodes         []string           `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`       // one for each shard
-	Replaces      []string           `protobuf:"bytes,4,rep,name=replaces,proto3" json:"replaces,omitempty"` // the nodes until now; the request fails if they have changed
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
+	Encoding      *commonpb.Encoding     `protobuf:"bytes,5,opt,name=encoding,proto3" json:"encoding,omitempty"` // unset: each node has a replica
+	Nodes         []string               `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`       // one for each shard
+	Replaces      []string               `protobuf:"bytes,4,rep,name=replaces,proto3" json:"replaces,omitempty"` // the nodes until now; the request fails if they have changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13522,7 +13385,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13535,7 +13398,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -13543,13 +13406,6 @@ func (x *SetContainerShards) GetContainer() uint64 {
 		return x.Container
 	}
 	return 0
-}
-
-func (x *SetContainerShards) GetOldEncoding() *commonpb.Encoding {
-	if x != nil {
-		return x.OldEncoding
-	}
-	return nil
 }
 
 func (x *SetContainerShards) GetEncoding() *commonpb.Encoding {
@@ -13585,7 +13441,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13597,7 +13453,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13610,7 +13466,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -13644,7 +13500,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13656,7 +13512,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13669,7 +13525,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -13689,7 +13545,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13701,7 +13557,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13714,7 +13570,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -13734,7 +13590,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13746,7 +13602,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13759,7 +13615,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -13779,7 +13635,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13791,7 +13647,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13804,7 +13660,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -13826,7 +13682,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13838,7 +13694,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13851,7 +13707,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -13896,7 +13752,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13908,7 +13764,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13921,7 +13777,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -13968,7 +13824,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13980,7 +13836,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13993,7 +13849,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -14012,7 +13868,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14024,7 +13880,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14037,7 +13893,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -14057,7 +13913,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14069,7 +13925,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14082,7 +13938,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -14109,7 +13965,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14121,7 +13977,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14134,7 +13990,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -14163,7 +14019,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14175,7 +14031,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14188,7 +14044,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14277,7 +14133,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14289,7 +14145,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14302,7 +14158,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetUser) GetName() string {
@@ -14363,7 +14219,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14375,7 +14231,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14388,7 +14244,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14410,7 +14266,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14422,7 +14278,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14435,7 +14291,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *FindUser) GetName() string {
@@ -14470,7 +14326,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14482,7 +14338,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14495,7 +14351,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14529,7 +14385,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14541,7 +14397,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14554,7 +14410,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -14584,7 +14440,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14596,7 +14452,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14609,7 +14465,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *GetSecret) GetName() string {
@@ -14662,7 +14518,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14674,7 +14530,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14687,7 +14543,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -14731,7 +14587,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14743,7 +14599,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14756,7 +14612,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *AccessKey) GetId() string {
@@ -14806,7 +14662,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14818,7 +14674,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14831,7 +14687,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -14860,7 +14716,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14872,7 +14728,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14885,7 +14741,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -14918,7 +14774,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14930,7 +14786,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14943,7 +14799,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -15000,7 +14856,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15012,7 +14868,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15025,7 +14881,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -15059,7 +14915,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15071,7 +14927,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15084,7 +14940,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -15130,7 +14986,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15142,7 +14998,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15155,7 +15011,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -15306,7 +15162,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15318,7 +15174,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15331,7 +15187,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -15388,7 +15244,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15400,7 +15256,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15413,7 +15269,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15439,7 +15295,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15451,7 +15307,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15464,7 +15320,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15492,7 +15348,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15504,7 +15360,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15517,7 +15373,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -15603,7 +15459,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15615,7 +15471,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15628,7 +15484,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -15737,7 +15593,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15749,7 +15605,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15762,7 +15618,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -15812,7 +15668,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15824,7 +15680,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15837,7 +15693,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -15880,7 +15736,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15892,7 +15748,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15905,7 +15761,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Accident) GetUser() string {
@@ -16005,7 +15861,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16017,7 +15873,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16030,7 +15886,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -16131,7 +15987,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16143,7 +15999,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16156,7 +16012,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -16212,7 +16068,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16224,7 +16080,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16237,7 +16093,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -16269,7 +16125,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16281,7 +16137,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16294,7 +16150,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -16363,7 +16219,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16375,7 +16231,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16388,7 +16244,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16463,7 +16319,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16475,7 +16331,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16488,7 +16344,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -16534,7 +16390,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16546,7 +16402,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16559,7 +16415,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -16601,7 +16457,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16613,7 +16469,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16626,7 +16482,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -16688,7 +16544,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16700,7 +16556,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16713,7 +16569,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -16788,7 +16644,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16800,7 +16656,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16813,7 +16669,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -16865,7 +16721,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16877,7 +16733,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16890,7 +16746,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -16924,7 +16780,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16936,7 +16792,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16949,7 +16805,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -17001,7 +16857,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17013,7 +16869,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17026,7 +16882,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -17070,7 +16926,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17082,7 +16938,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17095,7 +16951,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -17139,7 +16995,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17151,7 +17007,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17164,7 +17020,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -17209,7 +17065,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17221,7 +17077,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17234,7 +17090,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -17274,7 +17130,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17286,7 +17142,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17299,7 +17155,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -17327,7 +17183,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17339,7 +17195,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17352,7 +17208,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17438,7 +17294,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17450,7 +17306,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17463,7 +17319,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -17497,7 +17353,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17509,7 +17365,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17522,7 +17378,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -17584,7 +17440,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17596,7 +17452,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17609,7 +17465,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -17637,7 +17493,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17649,7 +17505,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17662,7 +17518,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -17698,7 +17554,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17710,7 +17566,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17723,7 +17579,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -17779,7 +17635,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17791,7 +17647,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17804,7 +17660,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -17834,7 +17690,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17846,7 +17702,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17859,7 +17715,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -17909,7 +17765,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17921,7 +17777,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17934,7 +17790,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -17970,7 +17826,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17982,7 +17838,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17995,7 +17851,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -18064,7 +17920,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18076,7 +17932,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18089,7 +17945,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -18110,7 +17966,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18122,7 +17978,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18135,7 +17991,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -18167,7 +18023,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18179,7 +18035,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18192,7 +18048,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -18266,7 +18122,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18278,7 +18134,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18291,7 +18147,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -18490,7 +18346,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18502,7 +18358,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18515,7 +18371,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *Removal) GetKey() string {
@@ -18604,7 +18460,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18616,7 +18472,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18629,7 +18485,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -18691,7 +18547,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18703,7 +18559,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19186,7 +19042,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\xdc\x01 \x01(\x04R\tdeletedId\"i\n" +
 	"\tLifecycle\x12-\n" +
 	"\x05rules\x18\x01 \x03(\v2\x17.ozone.om.LifecycleRuleR\x05rules\x12-\n" +
-	"\x12transition_minimum\x18\x02 \x01(\tR\x11transitionMinimum\"\xb2\x06\n" +
+	"\x12transition_minimum\x18\x02 \x01(\tR\x11transitionMinimum\"\xad\x05\n" +
 	"\rLifecycleRule\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x16\n" +
@@ -19205,22 +19061,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x11abort_upload_days\x18\f \x01(\rR\x0fabortUploadDays\x12\x1b\n" +
 	"\tv1_prefix\x18\r \x01(\bR\bv1Prefix\x12\x1d\n" +
 	"\n" +
-	"filter_and\x18\x0e \x01(\bR\tfilterAnd\x126\n" +
-	"\vtransitions\x18\x0f \x03(\v2\x14.ozone.om.TransitionR\vtransitions\x12K\n" +
-	"\x16noncurrent_transitions\x18\x10 \x03(\v2\x14.ozone.om.TransitionR\x15noncurrentTransitions\x12*\n" +
+	"filter_and\x18\x0e \x01(\bR\tfilterAnd\x12*\n" +
 	"\x11has_filter_prefix\x18\x11 \x01(\bR\x0fhasFilterPrefix\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
 	"\f_larger_thanB\x0f\n" +
 	"\r_smaller_thanB\x17\n" +
-	"\x15_expire_delete_marker\"\x85\x01\n" +
-	"\n" +
-	"Transition\x12\x12\n" +
-	"\x04days\x18\x01 \x01(\rR\x04days\x12\x17\n" +
-	"\adate_ns\x18\x02 \x01(\x03R\x06dateNs\x12#\n" +
-	"\rstorage_class\x18\x03 \x01(\tR\fstorageClass\x12%\n" +
-	"\x0enewer_versions\x18\x04 \x01(\rR\rnewerVersions\"F\n" +
+	"\x15_expire_delete_marker\"F\n" +
 	"\fNotification\x126\n" +
 	"\atargets\x18\x01 \x03(\v2\x1c.ozone.om.NotificationTargetR\atargets\"\x92\x01\n" +
 	"\x12NotificationTarget\x12\x0e\n" +
@@ -19623,7 +19471,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fcommon_prefixes\x18\x02 \x03(\tR\x0ecommonPrefixes\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x19\n" +
 	"\bnext_key\x18\x04 \x01(\tR\anextKey\x12$\n" +
-	"\x0enext_upload_id\x18\x05 \x01(\tR\fnextUploadId\"\xe9\x02\n" +
+	"\x0enext_upload_id\x18\x05 \x01(\tR\fnextUploadId\"\xa1\x02\n" +
 	"\x0eAllocateBlocks\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12 \n" +
 	"\vreplication\x18\x02 \x01(\tR\vreplication\x12#\n" +
@@ -19631,12 +19479,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x12exclude_containers\x18\x04 \x03(\x04R\x11excludeContainers\x12\x17\n" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\"\n" +
 	"\ffixed_scheme\x18\xc9\x01 \x01(\bR\vfixedScheme\x12/\n" +
-	"\x13excludes_full_nodes\x18\xd4\x02 \x01(\bR\x11excludesFullNodes\x122\n" +
-	"\x04body\x18\xca\x01 \x01(\x0e2\x1d.ozone.om.AllocateBlocks.BodyR\x04body\")\n" +
-	"\x04Body\x12\v\n" +
-	"\aUNKNOWN\x10\x00\x12\t\n" +
-	"\x05SMALL\x10\x01\x12\t\n" +
-	"\x05LARGE\x10\x02\"\xa1\x01\n" +
+	"\x13excludes_full_nodes\x18\xd4\x02 \x01(\bR\x11excludesFullNodes\x12\x15\n" +
+	"\x05small\x18\xca\x01 \x01(\bR\x05small\"\xa1\x01\n" +
 	"\vBlockLeases\x12,\n" +
 	"\x06leases\x18\x01 \x03(\v2\x14.ozone.om.BlockLeaseR\x06leases\x12\x1d\n" +
 	"\n" +
@@ -20041,10 +19885,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x14SetContainerReplicas\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
-	"\x06remove\x18\x03 \x03(\tR\x06remove\"\xd3\x01\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\"\x98\x01\n" +
 	"\x12SetContainerShards\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x129\n" +
-	"\fold_encoding\x18\x02 \x01(\v2\x16.ozone.common.EncodingR\voldEncoding\x122\n" +
+	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x122\n" +
 	"\bencoding\x18\x05 \x01(\v2\x16.ozone.common.EncodingR\bencoding\x12\x14\n" +
 	"\x05nodes\x18\x03 \x03(\tR\x05nodes\x12\x1a\n" +
 	"\breplaces\x18\x04 \x03(\tR\breplaces\"X\n" +
@@ -20526,635 +20369,629 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 	return file_ompb_om_proto_rawDescData
 }
 
-var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 213)
+var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
-	(AllocateBlocks_Body)(0),          // 1: ozone.om.AllocateBlocks.Body
-	(ControlReplication_Action)(0),    // 2: ozone.om.ControlReplication.Action
-	(Problem_Severity)(0),             // 3: ozone.om.Problem.Severity
-	(ChangeGroup_Action)(0),           // 4: ozone.om.ChangeGroup.Action
-	(GetSecret_Action)(0),             // 5: ozone.om.GetSecret.Action
-	(*Request)(nil),                   // 6: ozone.om.Request
-	(*Operation)(nil),                 // 7: ozone.om.Operation
-	(*Response)(nil),                  // 8: ozone.om.Response
-	(*CreateVolume)(nil),              // 9: ozone.om.CreateVolume
-	(*DeleteVolume)(nil),              // 10: ozone.om.DeleteVolume
-	(*GetVolume)(nil),                 // 11: ozone.om.GetVolume
-	(*ListVolumes)(nil),               // 12: ozone.om.ListVolumes
-	(*VolumeInfo)(nil),                // 13: ozone.om.VolumeInfo
-	(*VolumeList)(nil),                // 14: ozone.om.VolumeList
-	(*BucketRef)(nil),                 // 15: ozone.om.BucketRef
-	(*CreateBucket)(nil),              // 16: ozone.om.CreateBucket
-	(*DeleteBucket)(nil),              // 17: ozone.om.DeleteBucket
-	(*GetBucket)(nil),                 // 18: ozone.om.GetBucket
-	(*ListBuckets)(nil),               // 19: ozone.om.ListBuckets
-	(*BucketInfo)(nil),                // 20: ozone.om.BucketInfo
-	(*Usage)(nil),                     // 21: ozone.om.Usage
-	(*CountUsage)(nil),                // 22: ozone.om.CountUsage
-	(*UsageScope)(nil),                // 23: ozone.om.UsageScope
-	(*GetUsage)(nil),                  // 24: ozone.om.GetUsage
-	(*SetQuota)(nil),                  // 25: ozone.om.SetQuota
-	(*ObjectLock)(nil),                // 26: ozone.om.ObjectLock
-	(*PublicAccessBlock)(nil),         // 27: ozone.om.PublicAccessBlock
-	(*DefaultEncryption)(nil),         // 28: ozone.om.DefaultEncryption
-	(*ACL)(nil),                       // 29: ozone.om.ACL
-	(*Grant)(nil),                     // 30: ozone.om.Grant
-	(*SetBucket)(nil),                 // 31: ozone.om.SetBucket
-	(*ReplicationConfig)(nil),         // 32: ozone.om.ReplicationConfig
-	(*ChangeTargets)(nil),             // 33: ozone.om.ChangeTargets
-	(*ListTargets)(nil),               // 34: ozone.om.ListTargets
-	(*BucketDocument)(nil),            // 35: ozone.om.BucketDocument
-	(*GetBucketDocument)(nil),         // 36: ozone.om.GetBucketDocument
-	(*Lifecycle)(nil),                 // 37: ozone.om.Lifecycle
-	(*LifecycleRule)(nil),             // 38: ozone.om.LifecycleRule
-	(*Transition)(nil),                // 39: ozone.om.Transition
-	(*Notification)(nil),              // 40: ozone.om.Notification
-	(*NotificationTarget)(nil),        // 41: ozone.om.NotificationTarget
-	(*BucketList)(nil),                // 42: ozone.om.BucketList
-	(*KeyMeta)(nil),                   // 43: ozone.om.KeyMeta
-	(*Checksum)(nil),                  // 44: ozone.om.Checksum
-	(*Part)(nil),                      // 45: ozone.om.Part
-	(*KeyInfo)(nil),                   // 46: ozone.om.KeyInfo
-	(*Appends)(nil),                   // 47: ozone.om.Appends
-	(*Retention)(nil),                 // 48: ozone.om.Retention
-	(*Encryption)(nil),                // 49: ozone.om.Encryption
-	(*Condition)(nil),                 // 50: ozone.om.Condition
-	(*CommitKey)(nil),                 // 51: ozone.om.CommitKey
-	(*GetKey)(nil),                    // 52: ozone.om.GetKey
-	(*KeyResult)(nil),                 // 53: ozone.om.KeyResult
-	(*Replicas)(nil),                  // 54: ozone.om.Replicas
-	(*ListKeys)(nil),                  // 55: ozone.om.ListKeys
-	(*KeyList)(nil),                   // 56: ozone.om.KeyList
-	(*ListVersions)(nil),              // 57: ozone.om.ListVersions
-	(*VersionList)(nil),               // 58: ozone.om.VersionList
-	(*DeleteKeys)(nil),                // 59: ozone.om.DeleteKeys
-	(*KeyToDelete)(nil),               // 60: ozone.om.KeyToDelete
-	(*DeleteResults)(nil),             // 61: ozone.om.DeleteResults
-	(*DeleteResult)(nil),              // 62: ozone.om.DeleteResult
-	(*CopyKey)(nil),                   // 63: ozone.om.CopyKey
-	(*RenameKey)(nil),                 // 64: ozone.om.RenameKey
-	(*SetKeyTags)(nil),                // 65: ozone.om.SetKeyTags
-	(*SetKeyACL)(nil),                 // 66: ozone.om.SetKeyACL
-	(*SetKeyLock)(nil),                // 67: ozone.om.SetKeyLock
-	(*CreateUpload)(nil),              // 68: ozone.om.CreateUpload
-	(*UploadInfo)(nil),                // 69: ozone.om.UploadInfo
-	(*GetUpload)(nil),                 // 70: ozone.om.GetUpload
-	(*CommitPart)(nil),                // 71: ozone.om.CommitPart
-	(*PartInfo)(nil),                  // 72: ozone.om.PartInfo
-	(*ListParts)(nil),                 // 73: ozone.om.ListParts
-	(*PartList)(nil),                  // 74: ozone.om.PartList
-	(*CompleteUpload)(nil),            // 75: ozone.om.CompleteUpload
-	(*AbortUpload)(nil),               // 76: ozone.om.AbortUpload
-	(*ListUploads)(nil),               // 77: ozone.om.ListUploads
-	(*UploadList)(nil),                // 78: ozone.om.UploadList
-	(*AllocateBlocks)(nil),            // 79: ozone.om.AllocateBlocks
-	(*BlockLeases)(nil),               // 80: ozone.om.BlockLeases
-	(*BlockLease)(nil),                // 81: ozone.om.BlockLease
-	(*ReportBadReplica)(nil),          // 82: ozone.om.ReportBadReplica
-	(*KeepBlocks)(nil),                // 83: ozone.om.KeepBlocks
-	(*ReleaseBlocks)(nil),             // 84: ozone.om.ReleaseBlocks
-	(*ContainerInfo)(nil),             // 85: ozone.om.ContainerInfo
-	(*ReplicaInfo)(nil),               // 86: ozone.om.ReplicaInfo
-	(*GetContainer)(nil),              // 87: ozone.om.GetContainer
-	(*CloseContainerNow)(nil),         // 88: ozone.om.CloseContainerNow
-	(*ListContainerBlocks)(nil),       // 89: ozone.om.ListContainerBlocks
-	(*ContainerBlocks)(nil),           // 90: ozone.om.ContainerBlocks
-	(*ContainerBlock)(nil),            // 91: ozone.om.ContainerBlock
-	(*GetReplication)(nil),            // 92: ozone.om.GetReplication
-	(*Plan)(nil),                      // 93: ozone.om.Plan
-	(*PlannedStep)(nil),               // 94: ozone.om.PlannedStep
-	(*ReplicationReport)(nil),         // 95: ozone.om.ReplicationReport
-	(*EncodingReport)(nil),            // 96: ozone.om.EncodingReport
-	(*Stored)(nil),                    // 97: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 98: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 99: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 100: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 101: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 102: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 103: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 104: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 105: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 106: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 107: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 108: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 109: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 110: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 111: ozone.om.ClusterStatus
-	(*StoreDisk)(nil),                 // 112: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 113: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 114: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 115: ozone.om.Problem
-	(*ReportProblems)(nil),            // 116: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 117: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 118: ozone.om.GroupInfo
-	(*JoinGroup)(nil),                 // 119: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 120: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 121: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 122: ozone.om.RoleList
-	(*Role)(nil),                      // 123: ozone.om.Role
-	(*GetBackup)(nil),                 // 124: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 125: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 126: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 127: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 128: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 129: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 130: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 131: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 132: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 133: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 134: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 135: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 136: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 137: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 138: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 139: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 140: ozone.om.ForgetContainers
-	(*SetTokenKeys)(nil),              // 141: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 142: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 143: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 144: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 145: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 146: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 147: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 148: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 149: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 150: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 151: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 152: ozone.om.ListUsers
-	(*UserList)(nil),                  // 153: ozone.om.UserList
-	(*GetSecret)(nil),                 // 154: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 155: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 156: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 157: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 158: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 159: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 160: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 161: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 162: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 163: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 164: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 165: ozone.om.ForgetEvents
-	(*At)(nil),                        // 166: ozone.om.At
-	(*HistoryInfo)(nil),               // 167: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 168: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 169: ozone.om.AccidentList
-	(*Accident)(nil),                  // 170: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 171: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 172: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 173: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 174: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 175: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 176: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 177: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 178: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 179: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 180: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 181: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 182: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 183: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 184: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 185: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 186: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 187: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 188: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 189: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 190: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 191: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 192: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 193: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 194: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 195: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 196: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 197: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 198: ozone.om.ExpireMoments
-	(*CopyFork)(nil),                  // 199: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 200: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 201: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 202: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 203: ozone.om.BeforeAppend
-	nil,                               // 204: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 205: ozone.om.ChangeTargets.Rules
-	nil,                               // 206: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 207: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 208: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 209: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 210: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 211: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 212: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 213: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 214: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 215: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 216: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 217: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 218: ozone.om.EncodingReport.BySchemeEntry
-	(*ListUnsent)(nil),                // 219: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 220: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 221: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 222: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 223: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 224: ozone.om.ExpectBackup
-	(*commonpb.Error)(nil),            // 225: ozone.common.Error
-	(*BackupState)(nil),               // 226: ozone.om.BackupState
-	(*JobLease)(nil),                  // 227: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 228: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 229: ozone.om.UnsentList
-	(*TargetAddress)(nil),             // 230: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 231: ozone.common.Block
-	(*commonpb.Node)(nil),             // 232: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 233: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 234: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 235: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 236: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 237: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 238: google.protobuf.FieldOptions
+	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
+	(Problem_Severity)(0),             // 2: ozone.om.Problem.Severity
+	(ChangeGroup_Action)(0),           // 3: ozone.om.ChangeGroup.Action
+	(GetSecret_Action)(0),             // 4: ozone.om.GetSecret.Action
+	(*Request)(nil),                   // 5: ozone.om.Request
+	(*Operation)(nil),                 // 6: ozone.om.Operation
+	(*Response)(nil),                  // 7: ozone.om.Response
+	(*CreateVolume)(nil),              // 8: ozone.om.CreateVolume
+	(*DeleteVolume)(nil),              // 9: ozone.om.DeleteVolume
+	(*GetVolume)(nil),                 // 10: ozone.om.GetVolume
+	(*ListVolumes)(nil),               // 11: ozone.om.ListVolumes
+	(*VolumeInfo)(nil),                // 12: ozone.om.VolumeInfo
+	(*VolumeList)(nil),                // 13: ozone.om.VolumeList
+	(*BucketRef)(nil),                 // 14: ozone.om.BucketRef
+	(*CreateBucket)(nil),              // 15: ozone.om.CreateBucket
+	(*DeleteBucket)(nil),              // 16: ozone.om.DeleteBucket
+	(*GetBucket)(nil),                 // 17: ozone.om.GetBucket
+	(*ListBuckets)(nil),               // 18: ozone.om.ListBuckets
+	(*BucketInfo)(nil),                // 19: ozone.om.BucketInfo
+	(*Usage)(nil),                     // 20: ozone.om.Usage
+	(*CountUsage)(nil),                // 21: ozone.om.CountUsage
+	(*UsageScope)(nil),                // 22: ozone.om.UsageScope
+	(*GetUsage)(nil),                  // 23: ozone.om.GetUsage
+	(*SetQuota)(nil),                  // 24: ozone.om.SetQuota
+	(*ObjectLock)(nil),                // 25: ozone.om.ObjectLock
+	(*PublicAccessBlock)(nil),         // 26: ozone.om.PublicAccessBlock
+	(*DefaultEncryption)(nil),         // 27: ozone.om.DefaultEncryption
+	(*ACL)(nil),                       // 28: ozone.om.ACL
+	(*Grant)(nil),                     // 29: ozone.om.Grant
+	(*SetBucket)(nil),                 // 30: ozone.om.SetBucket
+	(*ReplicationConfig)(nil),         // 31: ozone.om.ReplicationConfig
+	(*ChangeTargets)(nil),             // 32: ozone.om.ChangeTargets
+	(*ListTargets)(nil),               // 33: ozone.om.ListTargets
+	(*BucketDocument)(nil),            // 34: ozone.om.BucketDocument
+	(*GetBucketDocument)(nil),         // 35: ozone.om.GetBucketDocument
+	(*Lifecycle)(nil),                 // 36: ozone.om.Lifecycle
+	(*LifecycleRule)(nil),             // 37: ozone.om.LifecycleRule
+	(*Notification)(nil),              // 38: ozone.om.Notification
+	(*NotificationTarget)(nil),        // 39: ozone.om.NotificationTarget
+	(*BucketList)(nil),                // 40: ozone.om.BucketList
+	(*KeyMeta)(nil),                   // 41: ozone.om.KeyMeta
+	(*Checksum)(nil),                  // 42: ozone.om.Checksum
+	(*Part)(nil),                      // 43: ozone.om.Part
+	(*KeyInfo)(nil),                   // 44: ozone.om.KeyInfo
+	(*Appends)(nil),                   // 45: ozone.om.Appends
+	(*Retention)(nil),                 // 46: ozone.om.Retention
+	(*Encryption)(nil),                // 47: ozone.om.Encryption
+	(*Condition)(nil),                 // 48: ozone.om.Condition
+	(*CommitKey)(nil),                 // 49: ozone.om.CommitKey
+	(*GetKey)(nil),                    // 50: ozone.om.GetKey
+	(*KeyResult)(nil),                 // 51: ozone.om.KeyResult
+	(*Replicas)(nil),                  // 52: ozone.om.Replicas
+	(*ListKeys)(nil),                  // 53: ozone.om.ListKeys
+	(*KeyList)(nil),                   // 54: ozone.om.KeyList
+	(*ListVersions)(nil),              // 55: ozone.om.ListVersions
+	(*VersionList)(nil),               // 56: ozone.om.VersionList
+	(*DeleteKeys)(nil),                // 57: ozone.om.DeleteKeys
+	(*KeyToDelete)(nil),               // 58: ozone.om.KeyToDelete
+	(*DeleteResults)(nil),             // 59: ozone.om.DeleteResults
+	(*DeleteResult)(nil),              // 60: ozone.om.DeleteResult
+	(*CopyKey)(nil),                   // 61: ozone.om.CopyKey
+	(*RenameKey)(nil),                 // 62: ozone.om.RenameKey
+	(*SetKeyTags)(nil),                // 63: ozone.om.SetKeyTags
+	(*SetKeyACL)(nil),                 // 64: ozone.om.SetKeyACL
+	(*SetKeyLock)(nil),                // 65: ozone.om.SetKeyLock
+	(*CreateUpload)(nil),              // 66: ozone.om.CreateUpload
+	(*UploadInfo)(nil),                // 67: ozone.om.UploadInfo
+	(*GetUpload)(nil),                 // 68: ozone.om.GetUpload
+	(*CommitPart)(nil),                // 69: ozone.om.CommitPart
+	(*PartInfo)(nil),                  // 70: ozone.om.PartInfo
+	(*ListParts)(nil),                 // 71: ozone.om.ListParts
+	(*PartList)(nil),                  // 72: ozone.om.PartList
+	(*CompleteUpload)(nil),            // 73: ozone.om.CompleteUpload
+	(*AbortUpload)(nil),               // 74: ozone.om.AbortUpload
+	(*ListUploads)(nil),               // 75: ozone.om.ListUploads
+	(*UploadList)(nil),                // 76: ozone.om.UploadList
+	(*AllocateBlocks)(nil),            // 77: ozone.om.AllocateBlocks
+	(*BlockLeases)(nil),               // 78: ozone.om.BlockLeases
+	(*BlockLease)(nil),                // 79: ozone.om.BlockLease
+	(*ReportBadReplica)(nil),          // 80: ozone.om.ReportBadReplica
+	(*KeepBlocks)(nil),                // 81: ozone.om.KeepBlocks
+	(*ReleaseBlocks)(nil),             // 82: ozone.om.ReleaseBlocks
+	(*ContainerInfo)(nil),             // 83: ozone.om.ContainerInfo
+	(*ReplicaInfo)(nil),               // 84: ozone.om.ReplicaInfo
+	(*GetContainer)(nil),              // 85: ozone.om.GetContainer
+	(*CloseContainerNow)(nil),         // 86: ozone.om.CloseContainerNow
+	(*ListContainerBlocks)(nil),       // 87: ozone.om.ListContainerBlocks
+	(*ContainerBlocks)(nil),           // 88: ozone.om.ContainerBlocks
+	(*ContainerBlock)(nil),            // 89: ozone.om.ContainerBlock
+	(*GetReplication)(nil),            // 90: ozone.om.GetReplication
+	(*Plan)(nil),                      // 91: ozone.om.Plan
+	(*PlannedStep)(nil),               // 92: ozone.om.PlannedStep
+	(*ReplicationReport)(nil),         // 93: ozone.om.ReplicationReport
+	(*EncodingReport)(nil),            // 94: ozone.om.EncodingReport
+	(*Stored)(nil),                    // 95: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 96: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 97: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 98: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 99: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 100: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 101: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 102: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 103: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 104: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 105: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 106: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 107: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 108: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 109: ozone.om.ClusterStatus
+	(*StoreDisk)(nil),                 // 110: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 111: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 112: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 113: ozone.om.Problem
+	(*ReportProblems)(nil),            // 114: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 115: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 116: ozone.om.GroupInfo
+	(*JoinGroup)(nil),                 // 117: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 118: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 119: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 120: ozone.om.RoleList
+	(*Role)(nil),                      // 121: ozone.om.Role
+	(*GetBackup)(nil),                 // 122: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 123: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 124: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 125: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 126: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 127: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 128: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 129: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 130: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 131: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 132: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 133: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 134: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 135: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 136: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
+	(*SetTokenKeys)(nil),              // 139: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 140: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 141: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 142: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 143: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 144: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 145: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 146: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 147: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 148: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 149: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 150: ozone.om.ListUsers
+	(*UserList)(nil),                  // 151: ozone.om.UserList
+	(*GetSecret)(nil),                 // 152: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 153: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 154: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 155: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 156: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 157: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 158: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 159: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 160: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 161: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 162: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 163: ozone.om.ForgetEvents
+	(*At)(nil),                        // 164: ozone.om.At
+	(*HistoryInfo)(nil),               // 165: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 166: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 167: ozone.om.AccidentList
+	(*Accident)(nil),                  // 168: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 169: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 170: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 171: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 172: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 173: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 174: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 175: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 176: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 177: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 178: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 179: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 180: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 181: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 182: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 183: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 184: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 185: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 186: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 187: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 188: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 189: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 190: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 191: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 192: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 193: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 194: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 195: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 196: ozone.om.ExpireMoments
+	(*CopyFork)(nil),                  // 197: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 198: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 199: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 200: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 201: ozone.om.BeforeAppend
+	nil,                               // 202: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 203: ozone.om.ChangeTargets.Rules
+	nil,                               // 204: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 205: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 206: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 207: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 208: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 209: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 210: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 211: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 212: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 213: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 214: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 215: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 216: ozone.om.EncodingReport.BySchemeEntry
+	(*ListUnsent)(nil),                // 217: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 218: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 219: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 220: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 221: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 222: ozone.om.ExpectBackup
+	(*commonpb.Error)(nil),            // 223: ozone.common.Error
+	(*BackupState)(nil),               // 224: ozone.om.BackupState
+	(*JobLease)(nil),                  // 225: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 226: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 227: ozone.om.UnsentList
+	(*TargetAddress)(nil),             // 228: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 229: ozone.common.Block
+	(*commonpb.Node)(nil),             // 230: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 231: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 232: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 233: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 234: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 235: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 236: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
-	9,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
-	10,  // 1: ozone.om.Request.delete_volume:type_name -> ozone.om.DeleteVolume
-	11,  // 2: ozone.om.Request.get_volume:type_name -> ozone.om.GetVolume
-	12,  // 3: ozone.om.Request.list_volumes:type_name -> ozone.om.ListVolumes
-	16,  // 4: ozone.om.Request.create_bucket:type_name -> ozone.om.CreateBucket
-	17,  // 5: ozone.om.Request.delete_bucket:type_name -> ozone.om.DeleteBucket
-	18,  // 6: ozone.om.Request.get_bucket:type_name -> ozone.om.GetBucket
-	19,  // 7: ozone.om.Request.list_buckets:type_name -> ozone.om.ListBuckets
-	31,  // 8: ozone.om.Request.set_bucket:type_name -> ozone.om.SetBucket
-	36,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
-	33,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
-	34,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	219, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	220, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
-	51,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
-	52,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
-	55,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
-	59,  // 17: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
-	63,  // 18: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
-	64,  // 19: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
-	65,  // 20: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
-	57,  // 21: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
-	66,  // 22: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
-	67,  // 23: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
-	68,  // 24: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
-	71,  // 25: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
-	73,  // 26: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
-	75,  // 27: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
-	76,  // 28: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
-	77,  // 29: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
-	70,  // 30: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
-	79,  // 31: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
-	82,  // 32: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
-	83,  // 33: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
-	84,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	108, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	104, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	121, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
-	89,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
-	87,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
-	92,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	103, // 41: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
-	88,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	98,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	117, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	119, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	120, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	149, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	150, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	151, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	152, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	154, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	158, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	157, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	129, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	131, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	132, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	133, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	134, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	144, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	145, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	146, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	163, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	165, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	135, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	137, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	138, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	139, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	140, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	136, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	141, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
-	22,  // 71: ozone.om.Request.count_usage:type_name -> ozone.om.CountUsage
-	25,  // 72: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
-	24,  // 73: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	127, // 74: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	110, // 75: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	116, // 76: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	221, // 77: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	113, // 78: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	126, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	147, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	124, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	222, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	223, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	224, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	171, // 85: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	168, // 86: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	176, // 87: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	178, // 88: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	180, // 89: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	181, // 90: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	182, // 91: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	183, // 92: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	184, // 93: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	185, // 94: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	186, // 95: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	190, // 96: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	193, // 97: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	196, // 98: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	197, // 99: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	198, // 100: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	199, // 101: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
+	9,   // 1: ozone.om.Request.delete_volume:type_name -> ozone.om.DeleteVolume
+	10,  // 2: ozone.om.Request.get_volume:type_name -> ozone.om.GetVolume
+	11,  // 3: ozone.om.Request.list_volumes:type_name -> ozone.om.ListVolumes
+	15,  // 4: ozone.om.Request.create_bucket:type_name -> ozone.om.CreateBucket
+	16,  // 5: ozone.om.Request.delete_bucket:type_name -> ozone.om.DeleteBucket
+	17,  // 6: ozone.om.Request.get_bucket:type_name -> ozone.om.GetBucket
+	18,  // 7: ozone.om.Request.list_buckets:type_name -> ozone.om.ListBuckets
+	30,  // 8: ozone.om.Request.set_bucket:type_name -> ozone.om.SetBucket
+	35,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
+	32,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
+	33,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
+	217, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	218, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	49,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
+	50,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
+	53,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
+	57,  // 17: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
+	61,  // 18: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
+	62,  // 19: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
+	63,  // 20: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
+	55,  // 21: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
+	64,  // 22: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
+	65,  // 23: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
+	66,  // 24: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
+	69,  // 25: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
+	71,  // 26: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
+	73,  // 27: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
+	74,  // 28: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
+	75,  // 29: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
+	68,  // 30: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
+	77,  // 31: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
+	80,  // 32: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
+	81,  // 33: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
+	82,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
+	106, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	102, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	119, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	87,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
+	85,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
+	90,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
+	101, // 41: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	86,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
+	96,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	115, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	117, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	118, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	147, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	148, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	149, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	150, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	152, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	156, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	155, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	127, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	129, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	130, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	131, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	132, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	142, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	143, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	144, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	161, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	163, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	133, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	135, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	136, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	137, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	138, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	134, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	139, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	21,  // 71: ozone.om.Request.count_usage:type_name -> ozone.om.CountUsage
+	24,  // 72: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
+	23,  // 73: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
+	125, // 74: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	108, // 75: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	114, // 76: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	219, // 77: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	111, // 78: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	124, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	145, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	122, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	220, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	221, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	222, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	169, // 85: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	166, // 86: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	174, // 87: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	176, // 88: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	178, // 89: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	179, // 90: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	180, // 91: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	181, // 92: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	182, // 93: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	183, // 94: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	184, // 95: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	188, // 96: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	191, // 97: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	194, // 98: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	195, // 99: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	196, // 100: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	197, // 101: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 102: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	225, // 103: ozone.om.Response.error:type_name -> ozone.common.Error
-	13,  // 104: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	14,  // 105: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	20,  // 106: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	42,  // 107: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	53,  // 108: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	56,  // 109: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	61,  // 110: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	58,  // 111: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	35,  // 112: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	69,  // 113: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	72,  // 114: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	74,  // 115: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	78,  // 116: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	80,  // 117: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	109, // 118: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	105, // 119: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	122, // 120: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	148, // 121: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	153, // 122: ozone.om.Response.users:type_name -> ozone.om.UserList
-	130, // 123: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	85,  // 124: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	90,  // 125: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	95,  // 126: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	118, // 127: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	125, // 128: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	226, // 129: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	164, // 130: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	99,  // 131: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	159, // 132: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	21,  // 133: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	111, // 134: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	227, // 135: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	228, // 136: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	229, // 137: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	128, // 138: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	172, // 139: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	169, // 140: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	177, // 141: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	179, // 142: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	188, // 143: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	187, // 144: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	191, // 145: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	21,  // 146: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	13,  // 147: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	29,  // 148: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	35,  // 149: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	15,  // 150: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	15,  // 151: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 152: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 153: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 154: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	28,  // 155: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	204, // 156: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	21,  // 157: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	167, // 158: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	195, // 159: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	15,  // 160: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	23,  // 161: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	23,  // 162: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	30,  // 163: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	15,  // 164: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	26,  // 165: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	27,  // 166: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	29,  // 167: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	28,  // 168: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	35,  // 169: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	32,  // 170: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	189, // 171: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 172: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	230, // 173: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	205, // 174: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	15,  // 175: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	206, // 176: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	15,  // 177: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	38,  // 178: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	207, // 179: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	39,  // 180: ozone.om.LifecycleRule.transitions:type_name -> ozone.om.Transition
-	39,  // 181: ozone.om.LifecycleRule.noncurrent_transitions:type_name -> ozone.om.Transition
-	41,  // 182: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	20,  // 183: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	208, // 184: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	209, // 185: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	210, // 186: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	44,  // 187: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	203, // 188: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	43,  // 189: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	44,  // 190: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	231, // 191: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	45,  // 192: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	29,  // 193: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	48,  // 194: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	49,  // 195: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	47,  // 196: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	15,  // 197: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	43,  // 198: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	44,  // 199: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	231, // 200: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	50,  // 201: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	29,  // 202: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	48,  // 203: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	49,  // 204: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	15,  // 205: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	166, // 206: ozone.om.GetKey.at:type_name -> ozone.om.At
-	46,  // 207: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	20,  // 208: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	211, // 209: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	232, // 210: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	233, // 211: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	15,  // 212: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 213: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	46,  // 214: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	15,  // 215: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	46,  // 216: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	15,  // 217: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	60,  // 218: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	50,  // 219: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	62,  // 220: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	225, // 221: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	15,  // 222: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	50,  // 223: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 224: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	50,  // 225: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	43,  // 226: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	29,  // 227: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	48,  // 228: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	49,  // 229: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	44,  // 230: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	166, // 231: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	15,  // 232: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	50,  // 233: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	50,  // 234: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	15,  // 235: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	212, // 236: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	15,  // 237: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	29,  // 238: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	15,  // 239: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	48,  // 240: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	15,  // 241: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	43,  // 242: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	29,  // 243: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	48,  // 244: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	49,  // 245: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	43,  // 246: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	20,  // 247: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	46,  // 248: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	29,  // 249: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	48,  // 250: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	49,  // 251: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	15,  // 252: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 253: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	44,  // 254: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	231, // 255: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	44,  // 256: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	231, // 257: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	15,  // 258: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	72,  // 259: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	69,  // 260: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	15,  // 261: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	45,  // 262: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	50,  // 263: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	44,  // 264: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	44,  // 265: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	15,  // 266: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	15,  // 267: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	69,  // 268: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	1,   // 269: ozone.om.AllocateBlocks.body:type_name -> ozone.om.AllocateBlocks.Body
-	81,  // 270: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	234, // 271: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	232, // 272: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	233, // 273: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	234, // 274: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	234, // 275: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	231, // 276: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	235, // 277: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	86,  // 278: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	233, // 279: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	235, // 280: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	85,  // 281: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	91,  // 282: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	232, // 283: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	93,  // 284: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	213, // 285: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	102, // 286: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	214, // 287: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	215, // 288: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	216, // 289: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	102, // 290: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	94,  // 291: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	96,  // 292: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	97,  // 293: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	97,  // 294: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	97,  // 295: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	97,  // 296: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	217, // 297: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	218, // 298: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	100, // 299: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	234, // 300: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	2,   // 301: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	102, // 302: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	85,  // 303: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	232, // 304: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	107, // 305: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	106, // 306: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	115, // 307: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	114, // 308: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	96,  // 309: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	236, // 310: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	112, // 311: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	3,   // 312: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	115, // 313: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	123, // 314: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	4,   // 315: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	123, // 316: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	233, // 317: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	235, // 318: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	232, // 319: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	233, // 320: ozone.om.SetContainerShards.old_encoding:type_name -> ozone.common.Encoding
-	233, // 321: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	142, // 322: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	234, // 323: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	143, // 324: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	148, // 325: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	5,   // 326: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	156, // 327: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	155, // 328: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	155, // 329: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	161, // 330: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	43,  // 331: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	15,  // 332: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	162, // 333: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	189, // 334: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	15,  // 335: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	169, // 336: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	170, // 337: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	15,  // 338: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	166, // 339: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	166, // 340: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	174, // 341: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	173, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	173, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	173, // 344: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	175, // 345: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	46,  // 346: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	225, // 347: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	15,  // 348: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 349: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	225, // 350: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	15,  // 351: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	15,  // 352: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	166, // 353: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	15,  // 354: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 355: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 356: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	15,  // 357: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	188, // 358: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	15,  // 359: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 360: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	166, // 361: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	192, // 362: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	46,  // 363: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	46,  // 364: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	15,  // 365: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	166, // 366: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	16,  // 367: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	194, // 368: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	194, // 369: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	15,  // 370: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	189, // 371: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	20,  // 372: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	237, // 373: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	54,  // 374: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	101, // 375: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	97,  // 376: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	238, // 377: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	238, // 378: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	7,   // 379: ozone.om.operation:type_name -> ozone.om.Operation
-	380, // [380:380] is the sub-list for method output_type
-	380, // [380:380] is the sub-list for method input_type
-	379, // [379:380] is the sub-list for extension type_name
-	377, // [377:379] is the sub-list for extension extendee
-	0,   // [0:377] is the sub-list for field type_name
+	223, // 103: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 104: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 105: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 106: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	40,  // 107: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	51,  // 108: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	54,  // 109: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	59,  // 110: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	56,  // 111: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	34,  // 112: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	67,  // 113: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	70,  // 114: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	72,  // 115: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	76,  // 116: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	78,  // 117: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	107, // 118: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	103, // 119: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 120: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	146, // 121: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	151, // 122: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 123: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	83,  // 124: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	88,  // 125: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	93,  // 126: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	116, // 127: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 128: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	224, // 129: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	162, // 130: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	97,  // 131: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	157, // 132: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 133: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	109, // 134: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	225, // 135: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	226, // 136: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	227, // 137: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 138: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	170, // 139: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	167, // 140: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	175, // 141: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	177, // 142: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	186, // 143: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	185, // 144: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	189, // 145: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	20,  // 146: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 147: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	28,  // 148: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	34,  // 149: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 150: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 151: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	25,  // 152: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	26,  // 153: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	28,  // 154: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	27,  // 155: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	202, // 156: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 157: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	165, // 158: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	193, // 159: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 160: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	22,  // 161: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	22,  // 162: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	29,  // 163: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 164: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	25,  // 165: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	26,  // 166: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	28,  // 167: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	27,  // 168: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	34,  // 169: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	31,  // 170: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	187, // 171: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 172: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	228, // 173: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	203, // 174: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 175: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	204, // 176: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 177: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	37,  // 178: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	205, // 179: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	39,  // 180: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 181: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	206, // 182: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	207, // 183: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	208, // 184: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	42,  // 185: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	201, // 186: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	41,  // 187: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	42,  // 188: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	229, // 189: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	43,  // 190: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	28,  // 191: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	46,  // 192: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	47,  // 193: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	45,  // 194: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	14,  // 195: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	41,  // 196: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	42,  // 197: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	229, // 198: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	48,  // 199: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	28,  // 200: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	46,  // 201: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	47,  // 202: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 203: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	164, // 204: ozone.om.GetKey.at:type_name -> ozone.om.At
+	44,  // 205: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 206: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	209, // 207: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	230, // 208: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	231, // 209: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 210: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 211: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	44,  // 212: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 213: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	44,  // 214: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 215: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	58,  // 216: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	48,  // 217: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	60,  // 218: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	223, // 219: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 220: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	48,  // 221: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 222: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	48,  // 223: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	41,  // 224: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	28,  // 225: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	46,  // 226: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	47,  // 227: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	42,  // 228: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	164, // 229: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 230: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	48,  // 231: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	48,  // 232: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 233: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	210, // 234: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 235: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	28,  // 236: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 237: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	46,  // 238: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 239: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	41,  // 240: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	28,  // 241: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	46,  // 242: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	47,  // 243: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	41,  // 244: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 245: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	44,  // 246: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	28,  // 247: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	46,  // 248: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	47,  // 249: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	14,  // 250: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 251: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	42,  // 252: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	229, // 253: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	42,  // 254: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	229, // 255: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 256: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	70,  // 257: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	67,  // 258: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 259: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	43,  // 260: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	48,  // 261: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	42,  // 262: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	42,  // 263: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 264: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 265: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	67,  // 266: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	79,  // 267: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	232, // 268: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	230, // 269: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	231, // 270: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	232, // 271: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	232, // 272: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	229, // 273: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	233, // 274: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	84,  // 275: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	231, // 276: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	233, // 277: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 278: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	89,  // 279: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	230, // 280: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	91,  // 281: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	211, // 282: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	100, // 283: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	212, // 284: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	213, // 285: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	214, // 286: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	100, // 287: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	92,  // 288: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	94,  // 289: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	95,  // 290: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	95,  // 291: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	95,  // 292: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	95,  // 293: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	215, // 294: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	216, // 295: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	98,  // 296: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	232, // 297: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 298: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	100, // 299: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	83,  // 300: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	230, // 301: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	105, // 302: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	104, // 303: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	113, // 304: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	112, // 305: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	94,  // 306: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	234, // 307: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	110, // 308: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 309: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	113, // 310: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 311: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	3,   // 312: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 313: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	231, // 314: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	233, // 315: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	230, // 316: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	231, // 317: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	140, // 318: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	232, // 319: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	141, // 320: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	146, // 321: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 322: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	154, // 323: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	153, // 324: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	153, // 325: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	159, // 326: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	41,  // 327: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 328: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	160, // 329: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	187, // 330: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 331: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	167, // 332: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	168, // 333: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 334: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	164, // 335: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	164, // 336: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	172, // 337: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	171, // 338: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	171, // 339: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	171, // 340: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	173, // 341: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	44,  // 342: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	223, // 343: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 344: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 345: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	223, // 346: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 347: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 348: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 349: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 350: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 351: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 352: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 353: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 354: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 355: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 356: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 357: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 358: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	44,  // 359: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	44,  // 360: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 361: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 362: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 363: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 364: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 365: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 366: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 367: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 368: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	235, // 369: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	52,  // 370: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	99,  // 371: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	95,  // 372: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	236, // 373: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	236, // 374: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 375: ozone.om.operation:type_name -> ozone.om.Operation
+	376, // [376:376] is the sub-list for method output_type
+	376, // [376:376] is the sub-list for method input_type
+	375, // [375:376] is the sub-list for extension type_name
+	373, // [373:375] is the sub-list for extension extendee
+	0,   // [0:373] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21342,29 +21179,29 @@ func file_ompb_om_proto_init() {
 		(*ChangeTargets_Rules_)(nil),
 	}
 	file_ompb_om_proto_msgTypes[32].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[43].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[44].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[45].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[61].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[60].OneofWrappers = []any{
 		(*SetKeyLock_Retention)(nil),
 		(*SetKeyLock_LegalHold)(nil),
 	}
-	file_ompb_om_proto_msgTypes[69].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[80].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[88].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[143].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[160].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[68].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[79].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[87].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[142].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[159].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[195].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[194].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   213,
+			NumEnums:      5,
+			NumMessages:   212,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -15,12 +15,6 @@ const (
 	SchemeAuto = "auto" // follows the number of datanodes, machines and racks
 )
 
-// Feature levels.
-const (
-	SchemeLevel  = 2 // buckets and containers have schemes
-	StripesLevel = 4 // blocks are written to shards
-)
-
 // SmallBlock is the size in bytes up to which an object gets copies in place of stripes. Its pieces would take
 // more time to write and read than the space is worth.
 const SmallBlock = 32 << 10
@@ -131,11 +125,5 @@ func SchemeName(name string) (string, error) {
 		"and 1 to %d parity shards, such as rs-4-2-1024k", name, maxData, maxParity)
 }
 
-// Stripes returns the scheme in which blocks are read from the container's datanodes. It is zero for replicas, and
-// for old shards, whose datanodes answer for whole blocks.
-func (c *ContainerInfo) Stripes() Scheme {
-	if c.GetEncoding().GetEpoch() != 0 {
-		return Scheme{}
-	}
-	return SchemeOf(c.GetEncoding())
-}
+// Stripes returns the scheme in which blocks are read from the container's datanodes. It is zero for replicas.
+func (c *ContainerInfo) Stripes() Scheme { return SchemeOf(c.GetEncoding()) }

@@ -312,7 +312,6 @@ func ruleElement(r *expiration.Rule) s3xml.LifecycleRule {
 	} else {
 		x.Filter = filterElement(r)
 	}
-	x.Transitions, x.NoncurrentVersionTransitions = transitionElements(r)
 	switch {
 	case r.ExpireDays > 0:
 		x.Expiration = &s3xml.LifecycleExpiration{Days: set(r.ExpireDays)}
@@ -373,27 +372,4 @@ func refuseTransitions(_ *expiration.Rule, x *s3xml.LifecycleRule) error {
 	}
 	return s3err.InvalidStorageClass.With("Lifecycle rules cannot change the storage class: leave the transitions " +
 		"out. To save space, let the bucket be erasure coded, or copy objects into the class STANDARD_IA.")
-}
-
-// transitionElements converts the transitions of r, which earlier versions have stored, to XML elements.
-func transitionElements(r *expiration.Rule) (
-	current []s3xml.LifecycleTransition, noncurrent []s3xml.NoncurrentTransition,
-) {
-	for _, t := range r.Transitions {
-		x := s3xml.LifecycleTransition{StorageClass: t.StorageClass}
-		if t.DateNs == 0 {
-			x.Days = new(int(t.Days))
-		} else {
-			x.Date = dateText(t.DateNs)
-		}
-		current = append(current, x)
-	}
-	for _, t := range r.NoncurrentTransitions {
-		noncurrent = append(noncurrent, s3xml.NoncurrentTransition{
-			NoncurrentDays:          new(int(t.Days)),
-			StorageClass:            t.StorageClass,
-			NewerNoncurrentVersions: set(t.NewerVersions),
-		})
-	}
-	return current, noncurrent
 }

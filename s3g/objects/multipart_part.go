@@ -106,7 +106,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if copied.Number = number; shared {
 		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, part.off, copied)
 	}
-	if !shared || errors.Is(err, ozerr.InvalidRequest) || errors.Is(err, ozerr.NotSupported) {
+	if !shared || errors.Is(err, ozerr.InvalidRequest) {
 		var body *payload.Body
 		var done func()
 		if body, done, err = s.readSource(r, &src, key, part, up.ChecksumAlgorithm); err == nil {

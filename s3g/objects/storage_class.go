@@ -35,8 +35,7 @@ func (c Classes) config(class string) client.ReplicationConfig {
 }
 
 // suits reports whether the blocks of from are stored as an object of the class in the bucket must be, so that a copy
-// can share them. Those of REDUCED_REDUNDANCY never are, because earlier builds gave them a single replica.
+// can share them.
 func (c Classes) suits(from *client.Object, to *client.Bucket, class string) bool {
-	was := from.Meta.StorageClass
-	return c[was] == c[class] && was != "REDUCED_REDUNDANCY" && !from.WeakerThan(to)
+	return c[from.Meta.StorageClass] == c[class] && !from.WeakerThan(to)
 }

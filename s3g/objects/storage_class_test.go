@@ -21,7 +21,7 @@ func TestClasses(t *testing.T) {
 	}
 	for pair, want := range map[[2]string]bool{
 		{"", "ONEZONE_IA"}: true, {"", "STANDARD_IA"}: false, {"", "REDUCED_REDUNDANCY"}: true,
-		{"REDUCED_REDUNDANCY", ""}: false, {"REDUCED_REDUNDANCY", "REDUCED_REDUNDANCY"}: false,
+		{"REDUCED_REDUNDANCY", ""}: true,
 	} {
 		from := &client.Object{ObjectInfo: client.ObjectInfo{Meta: client.Meta{StorageClass: pair[0]}}}
 		if classes.suits(from, &client.Bucket{}, pair[1]) != want {

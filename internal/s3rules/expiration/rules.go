@@ -22,9 +22,8 @@ import (
 
 // The rules of a bucket in the form in which om stores them. Numbers that are 0 are not set.
 type (
-	Config     = ompb.Lifecycle
-	Rule       = ompb.LifecycleRule
-	Transition = ompb.Transition
+	Config = ompb.Lifecycle
+	Rule   = ompb.LifecycleRule
 )
 
 // Encode returns the content of the lifecycle document of a bucket.

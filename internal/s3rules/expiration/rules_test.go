@@ -137,9 +137,8 @@ func TestDocument(t *testing.T) {
 	c := &Config{TransitionMinimum: "varies_by_storage_class", Rules: []*Rule{
 		{Id: "one", Enabled: true, ExpireDays: 3, NoncurrentDays: 4, NoncurrentKeep: 5, AbortUploadDays: 6,
 			Prefix: "p", HasFilterPrefix: true, FilterAnd: true, Tags: map[string]string{"k": "v"}, LargerThan: size(0), SmallerThan: size(9)},
-		{Id: "two", ExpireDateNs: at("2030-01-01T00:00:00Z").UnixNano(), V1Prefix: true,
-			Transitions: []*Transition{{DateNs: at("2029-01-01T00:00:00Z").UnixNano(), StorageClass: "GLACIER_IR"}}},
-		{Id: "three", ExpireDeleteMarker: &no, NoncurrentTransitions: []*Transition{{Days: 30, StorageClass: "STANDARD_IA", NewerVersions: 2}}},
+		{Id: "two", ExpireDateNs: at("2030-01-01T00:00:00Z").UnixNano(), V1Prefix: true},
+		{Id: "three", ExpireDeleteMarker: &no},
 	}}
 	b, err := Encode(c)
 	if err != nil {

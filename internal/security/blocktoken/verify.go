@@ -49,19 +49,6 @@ func (k *Keys) Add(list []*dnpb.TokenKey, now time.Time) bool {
 	}
 }
 
-// Minter returns a Minter with the key that expires last, nil if there is no key. Datanodes use it
-// for their calls to each other.
-func (k *Keys) Minter() (m *Minter) {
-	if known := k.known.Load(); known != nil {
-		for _, n := range *known {
-			if m == nil || n.expires.After(m.key.expires) {
-				m = &Minter{n}
-			}
-		}
-	}
-	return m
-}
-
 // Use is the operation that a token must allow.
 type Use struct {
 	Block *commonpb.BlockID
@@ -69,7 +56,7 @@ type Use struct {
 	// it is read.
 	Write  bool
 	Length uint64
-	// Container means that the blocks of the container are listed, or that a shard of it is read or written.
+	// Container means that the blocks of the container are listed.
 	Container bool
 }
 

@@ -21,7 +21,7 @@ type Goal struct {
 	Unknown bool        // the buckets of its blocks have not been looked up yet; Scheme is the present one
 	Raise   bool        // one replica is not enough
 
-	Upgrading  bool // a server does not support stripes yet, or a datanode has not reported
+	Unreported bool // a datanode has not reported yet
 	Fits       bool // enough datanodes in enough failure domains have room for it
 	Young      bool // it has only just closed
 	Converting bool // orders to convert it are running
@@ -35,7 +35,6 @@ const (
 	ForClose     Wait = "close"
 	ForRepair    Wait = "repair"
 	ForDatanodes Wait = "datanodes"
-	ForUpgrade   Wait = "upgrade"
 	ForTurn      Wait = "turn"
 )
 
@@ -65,13 +64,8 @@ func (c *Container) Begun(s ompb.Scheme) bool {
 }
 
 // differs reports whether the container is to be converted. Nothing is ever deleted from a preserved one, so it is
-// converted only if it needs a repair that old shards cannot get.
-func (j *evaluator) differs() bool {
-	if j.Info.Preserved {
-		return j.Old() && j.Health != Healthy
-	}
-	return j.Goal.Scheme != j.Scheme() || j.Old()
-}
+// never converted.
+func (j *evaluator) differs() bool { return !j.Info.Preserved && j.Goal.Scheme != j.Scheme() }
 
 // convert adds what brings a container to its goal, and removes what earlier conversions and moves have left. The
 // health and the repairs are decided before.
@@ -98,7 +92,7 @@ func (j *evaluator) convert() {
 	if j.differs() {
 		j.Waits = j.begin()
 	}
-	if j.Goal.Raise && j.Factor == 1 && j.Waits == "" && !j.Goal.Upgrading { // one replica becomes three
+	if j.Goal.Raise && j.Factor == 1 && j.Waits == "" && !j.Goal.Unreported { // one replica becomes three
 		j.Actions = []Action{{Kind: Switch, Nodes: j.Info.Nodes}}
 	}
 }
@@ -110,9 +104,7 @@ func (j *evaluator) has(k Kind) bool {
 // begin starts or continues a conversion if it can. It returns what the container waits for.
 func (j *evaluator) begin() Wait {
 	switch {
-	case j.Goal.Upgrading:
-		return ForUpgrade
-	case j.Goal.Converting || j.Goal.Young:
+	case j.Goal.Unreported || j.Goal.Converting || j.Goal.Young:
 		return ForTurn
 	case !j.convertible():
 		return ForRepair
@@ -132,14 +124,14 @@ func (j *evaluator) begin() Wait {
 // doubt. Of shards, enough must be sound: another scheme may be the only remedy if there is no datanode for a lost
 // shard. Before the fence, only one may be missing: a block that a slow writer will commit has one spare piece.
 func (j *evaluator) convertible() bool {
-	if j.Lacks && !j.Old() { // for old shards, only another conversion finds out whether that is still so
+	if j.Lacks {
 		return false
 	}
 	if j.Info.InBackup() {
 		return j.fetches()
 	}
 	if sound := count(j.Shards, Shard.Sound); j.Info.Encoding != nil {
-		return sound >= j.Scheme().Data && (j.Info.Fenced || j.Old() || sound >= len(j.Shards)-1)
+		return sound >= j.Scheme().Data && (j.Info.Fenced || sound >= len(j.Shards)-1)
 	}
 	return j.Health == Healthy && !j.Suspect && !j.Checking && j.Arriving == 0 && !j.has(Remove) &&
 		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.Busy })
@@ -199,7 +191,7 @@ func (j *evaluator) switchOver() bool {
 	if j.Health == Empty {
 		return false
 	}
-	if e := j.Wanted.Encoding(); j.differs() && !j.Goal.Upgrading {
+	if e := j.Wanted.Encoding(); j.differs() && !j.Goal.Unreported {
 		if nodes, n := j.strayNodes(e, Shard.Done); e != nil && n == len(nodes) {
 			return to(e, nodes)
 		}
@@ -262,11 +254,8 @@ func (j *evaluator) removeOld() {
 
 // proven reports whether the members certainly have all blocks, with full redundancy.
 func (j *evaluator) proven() bool {
-	switch {
-	case j.Health == Empty:
+	if j.Health == Empty {
 		return j.Info.Fenced && j.Info.Encoding == nil
-	case j.Old(): // they never change
-		return j.complete()
 	}
 	return !j.Incomplete && j.sound >= max(len(j.Shards), 1) && (j.Info.Encoding != nil || j.sound >= j.Factor) &&
 		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.condition() == present && !r.Compared })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -16,7 +17,7 @@ type Shard struct {
 }
 
 // ID returns the id of the shard.
-func (sh Shard) ID() fleet.ShardID { return fleet.IDOf(sh.Encoding, sh.Number) }
+func (sh Shard) ID() dnpb.Shard { return fleet.IDOf(sh.Encoding, sh.Number) }
 
 // of reports whether the shard belongs to an encoding.
 func (sh Shard) of(e *commonpb.Encoding) bool {
@@ -44,9 +45,6 @@ func count(shards []Shard, f func(Shard) bool) (n int) {
 // Scheme returns the scheme that the container has now.
 func (c *Container) Scheme() ompb.Scheme { return ompb.SchemeOf(c.Info.Encoding) }
 
-// Old reports whether the container consists of old shards. They are never repaired or moved, only converted.
-func (c *Container) Old() bool { return c.Info.Encoding.GetEpoch() != 0 }
-
 // distinct returns for how many numbers a member or a stray shard of the container's encoding meets a condition.
 func (c *Container) distinct(f func(Shard) bool) int {
 	numbers := map[int]bool{}
@@ -70,7 +68,7 @@ func (c *Container) ShardsElsewhere() int {
 // evaluateEncoded keeps the shards of a closed container complete.
 func (j *evaluator) evaluateEncoded() {
 	need := j.Scheme().Data
-	if !j.Listed && (j.Info.Fenced || j.Old() || count(j.Shards, Shard.hasBlocks) < need) {
+	if !j.Listed && (j.Info.Fenced || count(j.Shards, Shard.hasBlocks) < need) {
 		j.Health = Empty // else a slow writer may still commit a block
 		j.dropEncoding()
 		return
@@ -88,10 +86,7 @@ func (j *evaluator) evaluateEncoded() {
 	default:
 		j.Health = Healthy
 	}
-	if j.Old() {
-		j.takeStrays()
-	}
-	if j.Old() || j.distinct(Shard.readable) < need {
+	if j.distinct(Shard.readable) < need {
 		return
 	}
 	for _, sh := range j.misfits() {
@@ -152,20 +147,6 @@ func (j *evaluator) misfits() (list []Shard) {
 	return append(list, away[:min(max(short, 0), len(away))]...)
 }
 
-// takeStrays makes members of nodes that have received the disk with an old shard.
-func (j *evaluator) takeStrays() {
-	nodes := slices.Clone(j.Info.Nodes)
-	for _, sh := range j.Strays {
-		if sh.of(j.Info.Encoding) && sh.Sound() && !j.Shards[sh.Number].counts() &&
-			!slices.Contains(nodes, sh.Node.ID) {
-			nodes[sh.Number] = sh.Node.ID
-		}
-	}
-	if !slices.Equal(nodes, j.Info.Nodes) {
-		j.do(Action{Kind: Switch, Encoding: j.Info.Encoding, Nodes: nodes})
-	}
-}
-
 // rebuild replaces a shard. The first choice is a node that has it as a stray: it has returned, has received the disk
 // of another one, or has rebuilt the shard for an earlier leader. Then comes its own node, if that is likely to work.
 func (j *evaluator) rebuild(sh Shard) {
@@ -202,7 +183,7 @@ func (j *evaluator) dropEncoding() {
 		at := sh.condition()
 		return sh.hasBlocks() || at == unsure || ((at == dead || at == unclosed) && !j.Info.Fenced)
 	})
-	if j.Old() || possible < j.Scheme().Data {
+	if possible < j.Scheme().Data {
 		j.do(Action{Kind: Switch, Nodes: j.Info.Nodes[:1]})
 		return
 	}

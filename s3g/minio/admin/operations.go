@@ -99,7 +99,7 @@ var operations = sync.OnceValue(func() map[string]operation {
 			parse: importIAM(false, false)},
 		"import-iam-v2": {method: "PUT", needs: administration, alias: "admin:ImportIAM",
 			parse: importIAM(true, false)},
-		// Not an operation of MinIO, and not a parameter, which an older gateway would ignore.
+		// Not an operation of MinIO.
 		"import-iam-dry-run": {
 			method: "PUT", needs: administration, alias: "admin:ImportIAM", parse: importIAM(true, true),
 		},
