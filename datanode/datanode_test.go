@@ -426,7 +426,7 @@ func TestDirectoriesThatAreRefused(t *testing.T) {
 		"empty id":         write("datanode.id", ""),
 		"garbage id":       write("datanode.id", "\x00\x00\x00\x00"),
 		"another node":     write("datanode.id", uuid.NewString()),
-		"another version":  write("version", "2"),
+		"another version":  write("version", "3"),
 		"no version":       remove("version"),
 		"empty cluster id": write("cluster.id", " \n"),
 		"another cluster":  write("cluster.id", "CID-9"),

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,13 +17,14 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
 // Files that say to which datanode a data directory belongs:
 //
 //	lock         locked by the process that uses the directory
-//	version      format of the directory, "1"
+//	version      format of the directory, see package dataformat
 //	datanode.id  UUID of the datanode, the same in all its directories
 //	cluster.id   id of the cluster; missing until the first contact with om
 //	directories  all directories in use, one path per line: a listed directory that is
@@ -37,8 +39,7 @@ const (
 	dirsFile    = "directories"
 	newFile     = "new"
 
-	layoutVersion = "1"
-	maxIDFile     = 64 << 10
+	maxIDFile = 64 << 10
 )
 
 // errRefused marks errors that must stop the datanode, because going on could mix the
@@ -92,7 +93,7 @@ func (id *identity) claimAll(dirs []string, timeout time.Duration) error {
 			isNew, err = id.claim(dir)
 		}
 		switch {
-		case errors.Is(err, errRefused):
+		case errors.Is(err, errRefused), errors.Is(err, dataformat.ErrOlder):
 			return err
 		case err != nil:
 			id.exclude(dir, err)
@@ -201,6 +202,9 @@ func (id *identity) warnRemoved(configured []string, known map[string]bool) {
 
 // claim locks a directory and reads its files. It reports whether the directory is new.
 func (id *identity) claim(dir string) (isNew bool, err error) {
+	if err := dataformat.CheckDir(dir); err != nil {
+		return false, err
+	}
 	if err := vfs.MkdirSynced(id.fs, dir); err != nil {
 		return false, err
 	}
@@ -241,8 +245,8 @@ func (id *identity) check(dir, version, node, cluster string) error {
 		}
 		return nil
 	}
-	if version != layoutVersion {
-		return refused(dir, "format version %q, this program supports %q", version, layoutVersion)
+	if version != strconv.Itoa(dataformat.Version) {
+		return refused(dir, "format version %q, this program supports %d", version, dataformat.Version)
 	}
 	if _, err := uuid.Parse(node); err != nil {
 		return refused(dir, "%s contains %.60q instead of a UUID; %s", nodeFile, node, remedy)
@@ -264,7 +268,7 @@ func (id *identity) initialize(fresh []string, known map[string]bool) error {
 		id.node = uuid.NewString()
 	}
 	for _, dir := range fresh {
-		if err := id.write(dir, versionFile, layoutVersion); err != nil {
+		if err := id.write(dir, versionFile, strconv.Itoa(dataformat.Version)); err != nil {
 			return err
 		}
 		if err := id.write(dir, nodeFile, id.node); err != nil {

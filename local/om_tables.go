@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -151,6 +152,9 @@ func (p *omProcess) dropOldTables(current tablesPlace) {
 }
 
 func removeUnlocked(dir string) {
+	if dataformat.CheckDir(dir) != nil { // an older store has the same folder for its tables
+		return
+	}
 	if lock, err := dirlock.Acquire(dir); err == nil {
 		_ = errors.Join(os.RemoveAll(dir), lock.Release()) // the next om tries again
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/local/disks"
@@ -50,6 +51,9 @@ func (c *Cluster) lockFolder() error {
 		prepare = c.makeTemporary
 	}
 	if err := prepare(); err != nil {
+		return err
+	}
+	if err := dataformat.CheckDir(c.DataDir()); err != nil {
 		return err
 	}
 	lock, err := dirlock.Acquire(c.DataDir())

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/argon2"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -23,7 +24,6 @@ const (
 	// Nothing can be read without the key file, so there are two equal ones.
 	keyFile, keyCopy = "key", "key.copy"
 
-	keyFormat   = 1
 	maxKeyFile  = 4 << 10
 	minPassword = 8
 
@@ -60,21 +60,30 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
 	sorted := slices.SortedFunc(maps.Values(contents), bytes.Compare)
+	var older, current bool // the formats of the files
 	for _, content := range slices.CompactFunc(sorted, bytes.Equal) {
 		var k backuppb.Key
-		if proto.Unmarshal(content, &k) != nil || k.Format != keyFormat {
+		if proto.Unmarshal(content, &k) != nil {
 			continue
 		}
+		if k.Format != dataformat.Version {
+			older = older || k.Format == dataformat.Older
+			continue
+		}
+		current = true
 		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, 32); ok {
 			p.keys, p.keyFile = append([][]byte{key}, p.keys...), content
 		}
 	}
-	if p.keys == nil && len(contents) >= most {
+	switch {
+	case p.keys != nil:
+		return nil
+	case len(contents) >= most:
 		return p.readKeys(ctx, password, 8*most)
-	} else if p.keys == nil {
-		return cmp.Or(err, fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy))
+	case older && !current:
+		return cmp.Or(err, dataformat.ErrOlder)
 	}
-	return nil
+	return cmp.Or(err, fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy))
 }
 
 func (p *Place) createKey(ctx context.Context, password string) (err error) {
@@ -87,7 +96,7 @@ func (p *Place) createKey(ctx context.Context, password string) (err error) {
 	case len(files) > 0:
 		return errors.New(`it has no file "key", but is not empty: put that file back, or choose an empty place`)
 	}
-	key, k := make([]byte, 32), &backuppb.Key{Format: keyFormat, Salt: []byte(rand.Text())}
+	key, k := make([]byte, 32), &backuppb.Key{Format: dataformat.Version, Salt: []byte(rand.Text())}
 	_, _ = rand.Read(key) // never fails, see crypto/rand
 	p.keys, k.Sealed = [][]byte{key}, seal(passwordCipher(password, k.Salt), slices.Clone(key))
 	if p.keyFile, err = proto.Marshal(k); err != nil {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 )
 
 func must(t *testing.T, err error) {
@@ -150,4 +152,17 @@ func TestHangingFolder(t *testing.T) {
 	pipe, err := os.OpenFile(dir+"/key", os.O_RDWR, 0) // ends the call that was left behind
 	must(t, err)
 	must(t, pipe.Close())
+}
+
+// A store that is told to back up to the backup of an older build must not begin its own there.
+func TestOlderBackupIsLeftAlone(t *testing.T) {
+	dir := t.TempDir()
+	const key = "\x08\x01\x12\x04salt\x1a\x06sealed" // format 1
+	must(t, os.WriteFile(filepath.Join(dir, keyFile), []byte(key), 0o600))
+	_, err := Open(t.Context(), Options{Address: dir, Password: "long enough"}, true)
+	files, _ := os.ReadDir(dir)
+	if content, _ := os.ReadFile(filepath.Join(dir, keyFile)); !errors.Is(err, dataformat.ErrOlder) ||
+		len(files) != 1 || string(content) != key {
+		t.Errorf("%v; the folder has %v", err, files)
+	}
 }

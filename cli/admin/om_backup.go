@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -46,6 +47,9 @@ func everyOM(s *cli.Session) (*omclient.Client, error) {
 }
 
 func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir string) error {
+	if _, err := backup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
+		return err
+	}
 	from, atLeast, led := backup.Sources(ctx, oms.OMs())
 	if len(from) == 0 {
 		return ozerr.New(ozerr.Unavailable,

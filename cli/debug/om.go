@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -46,6 +47,9 @@ The tables are ` + strings.Join(names, ", ") + `.
 }
 
 func runOM(path string, t table.Dumped, s *cli.Session) error {
+	if err := dataformat.CheckDir(path); err != nil {
+		return err
+	}
 	dir := filepath.Join(path, "table")
 	if _, err := os.Stat(dir); err != nil { // a backup
 		temp, err := os.MkdirTemp("", "ozone-debug-")

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
@@ -88,6 +89,9 @@ func claim(c *conf.Config) (*dirlock.Lock, error) {
 	dirs := c.Strings("hdds.datanode.dir")
 	if len(dirs) == 0 {
 		return nil, errors.New("hdds.datanode.dir is not set")
+	}
+	if err := dataformat.CheckDir(dirs[0]); err != nil {
+		return nil, err
 	}
 	slot, err := dirlock.Claim(dirs[0])
 	if err != nil {

@@ -333,9 +333,9 @@ func (w *damageWorld) damageOM() string {
 			w.t.Fatalf("%s: %s does not come back: %v\n%s", what, victim.Name, err, victim.Tail(4<<10))
 		}
 		victim.Kill()
-		if remedy := "write " + victim.Name + " into it"; strings.Contains(victim.Tail(4<<10), remedy) { // it cannot know to which om the directory belongs
-			w.outcomes["om that refused until its om.id was written back"]++
-			w.must(os.WriteFile(filepath.Join(dir, "om.id"), []byte(victim.Name+"\n"), 0o600))
+		if remedy := "om.id is damaged: delete that file"; strings.Contains(victim.Tail(4<<10), remedy) { // it cannot know to which om the directory belongs
+			w.outcomes["om that refused until its om.id was deleted"]++
+			w.must(os.Remove(filepath.Join(dir, "om.id")))
 		} else {
 			w.outcomes["om that ended itself and was started again"]++
 		}

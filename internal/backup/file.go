@@ -26,6 +26,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 )
 
 const (
@@ -33,7 +34,6 @@ const (
 	endMagic  = "OZBACKND"
 	endSize   = 8 + 8 + 4
 	maxHeader = 64 << 10
-	version   = 1
 )
 
 // MinRoom is how many free bytes a disk of a datanode must have for backups.
@@ -60,7 +60,7 @@ type Header struct {
 
 // Write writes a backup. export writes its stream.
 func Write(w io.Writer, h Header, export func(io.Writer) error) error {
-	h.Format = version
+	h.Format = dataformat.Version
 	head, err := json.Marshal(h)
 	if err != nil {
 		return err
@@ -108,7 +108,13 @@ func Verify(path string) (Header, error) {
 	return h, nil
 }
 
-func damaged(path string, err error) error { return fmt.Errorf("%s: %w: %w", path, ErrDamaged, err) }
+// damaged explains why a file cannot be read. A backup of an older build is not damaged, so it is never pruned.
+func damaged(path string, err error) error {
+	if errors.Is(err, dataformat.ErrOlder) {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return fmt.Errorf("%s: %w: %w", path, ErrDamaged, err)
+}
 
 // openFile checks the file against its checksum and returns its stream, decompressed.
 func openFile(path string) (h Header, stream io.ReadCloser, err error) {
@@ -204,8 +210,11 @@ func readHeader(r io.Reader) (h Header, err error) {
 	if err := json.Unmarshal(body, &h); err != nil {
 		return h, err
 	}
-	if h.Format != version {
-		return h, fmt.Errorf("it has format %d, and this version reads format %d", h.Format, version)
+	switch h.Format {
+	case dataformat.Version:
+		return h, nil
+	case dataformat.Older:
+		return h, dataformat.ErrOlder
 	}
-	return h, nil
+	return h, fmt.Errorf("it has format %d, and this version reads format %d", h.Format, dataformat.Version)
 }

@@ -3,14 +3,13 @@
 //
 // # Stream
 //
-// Each side first sends a preface of 8 bytes: "MOZR", the version (uint16, 1), a zero byte and
+// Each side first sends a preface of 8 bytes: "MOZR", dataformat.Version (uint16), a zero byte and
 // the mode: 0 open, 2 secure. A side that reads anything else, or another mode than its own,
 // closes the stream. Frames follow, in both directions. All integers are big endian.
 //
 // In mode 2 TLS 1.3 follows the prefaces, with a certificate on both sides that only holders of
 // the cluster's key can create (see Credentials). The server's first bytes in it are its preface
-// again, which confirms to the client that it was accepted. Mode 1 had authentication without
-// encryption, and is refused.
+// again, which confirms to the client that it was accepted.
 //
 //	offset size field
 //	     0    1 kind: 1 call, 2 response, 3 cancel, 4 ping, 5 pong

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -17,7 +18,7 @@ const (
 )
 
 // preface returns the first bytes of a connection, in both directions.
-func preface(mode byte) []byte { return []byte{'M', 'O', 'Z', 'R', 0, 1, 0, mode} }
+func preface(mode byte) []byte { return []byte{'M', 'O', 'Z', 'R', 0, dataformat.Version, 0, mode} }
 
 // greetOpen exchanges prefaces as a server without a key. A client that wants a secure
 // connection sees from our preface that there is none.
@@ -68,6 +69,9 @@ func expectPreface(r io.Reader, mode byte) error {
 			"the peer is in secure mode and needs the admin key (ozone.admin.key.file, OZONE_ADMIN_KEY_FILE)")
 	case mode == modeSecure && bytes.Equal(got[:], preface(modeOpen)):
 		return ozerr.New(ozerr.AdminKeyRefused, "the peer is in open mode and has no admin key, but this side has one")
+	case string(got[:4]) == "MOZR" && got[5] == dataformat.Older:
+		return ozerr.New(ozerr.InvalidRequest, "the peer runs the build of commit %s or an older one, "+
+			"which cannot work together with this build", dataformat.LastOlderBuild)
 	}
 	return ozerr.New(ozerr.InvalidRequest, "unexpected protocol preface %x", got)
 }

@@ -434,9 +434,18 @@ func TestIdleServerDropsSilentPeers(t *testing.T) {
 	}
 }
 
+func TestPeerOfAnOlderBuildIsNamed(t *testing.T) {
+	for _, mode := range []byte{modeOpen, modeSecure} {
+		err := expectPreface(bytes.NewReader([]byte{'M', 'O', 'Z', 'R', 0, 1, 0, mode}), mode)
+		if err == nil || !strings.Contains(err.Error(), "23301cf4") {
+			t.Errorf("mode %d: %v", mode, err)
+		}
+	}
+}
+
 func TestOtherProtocolsAreRejected(t *testing.T) {
 	ts := startServer(t)
-	for _, hello := range []string{"GET / HTTP/1.1\r\n\r\n", "MOZR\x00\x02\x00\x00", string(preface(modeOpen)) + strings.Repeat("x", 64)} {
+	for _, hello := range []string{"GET / HTTP/1.1\r\n\r\n", "MOZR\x00\x01\x00\x00", "MOZR\x00\x03\x00\x00", string(preface(modeOpen)) + strings.Repeat("x", 64)} {
 		nc, err := net.Dial("tcp", ts.addr)
 		if err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
@@ -99,6 +100,9 @@ func (d *Disk) examine(o *Options) (err error) {
 		defer d.mu.Unlock()
 		d.examined = true
 	}()
+	if err := dataformat.CheckDir(d.Path); err != nil {
+		return err
+	}
 	entries, err := os.ReadDir(d.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -10,8 +10,10 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 )
 
 // label says to which store a disk belongs, and what the disk knows of the others.
@@ -109,18 +111,22 @@ func (s *state) retire(id, successor string) {
 	}
 }
 
-// The file has two copies of the label, as JSON with a checksum, each padded with zeros. They are overwritten one after
-// the other, so a label survives a torn write and a damaged sector, and can be changed on a full disk.
+// The file has two copies of the label, each padded with zeros: the format and JSON, with a checksum. They are
+// overwritten one after the other, so a label survives a torn write and a damaged sector, and can be changed on a full
+// disk.
 const (
 	labelFile  = "label"
 	labelBytes = 64 << 10
 )
 
+func labelPrefix() string { return fmt.Sprintf("format %d ", dataformat.Version) }
+
 // parseLabel returns the first good copy in a file, and false if there is none.
 func parseLabel(file []byte) (l label, ok bool) {
 	for part := range slices.Chunk(file, labelBytes) {
 		text, ok := crc32c.ParseLine(string(bytes.TrimRight(part, "\x00")))
-		if ok && json.Unmarshal([]byte(text), &l) == nil {
+		text, known := strings.CutPrefix(text, labelPrefix())
+		if ok && known && json.Unmarshal([]byte(text), &l) == nil {
 			return l, true
 		}
 	}
@@ -132,7 +138,7 @@ func writeLabel(root *os.Root, l label) error {
 	if err != nil {
 		return err
 	}
-	line, padded := crc32c.FormatLine(string(text)), make([]byte, labelBytes)
+	line, padded := crc32c.FormatLine(labelPrefix()+string(text)), make([]byte, labelBytes)
 	if copy(padded, line) < len(line) {
 		return fmt.Errorf("a label of %d bytes is too large; use shorter paths", len(line))
 	}

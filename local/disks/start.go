@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
@@ -95,7 +96,7 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 	defer slow.Stop()
 	_ = onAll(ctx, s.o.patience, added, func(d *Disk) error { return d.examine(&s.o) }) // each keeps its error
 	for _, d := range added {
-		if err := d.Trouble(); errors.Is(err, dirlock.ErrInUse) {
+		if err := d.Trouble(); errors.Is(err, dirlock.ErrInUse) || errors.Is(err, dataformat.ErrOlder) {
 			return err
 		} else if err == nil && d.minIO {
 			return ozerr.New(ozerr.InvalidArgument, "%s: %v", d.Path, errMinIO)

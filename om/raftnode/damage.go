@@ -96,7 +96,7 @@ const whyFile = "why"
 // move, the rest counts as damaged again and the next call moves it. It fails while a process
 // uses the directory, if there are already three such subdirectories, and if the disk is full.
 func QuarantineState(dir string, why error, now time.Time) (_ string, err error) {
-	lock, err := dirlock.Acquire(dir)
+	lock, err := lockDir(dir)
 	if err != nil {
 		return "", err
 	}

@@ -8,26 +8,47 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
-// idFile is the file in a node's directory that holds the node's id.
+// idFile is the file in a node's directory that holds a line with the format, and a line with the node's id.
 const idFile = "om.id"
+
+func formatLine() string { return fmt.Sprintln("format", dataformat.Version) }
+
+func writeID(dir, id string) error {
+	return atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(formatLine()+id+"\n"), atomicfile.Sync)
+}
+
+// readID returns the id of the node to which a directory belongs.
+func readID(dir string) (string, error) {
+	stored, err := os.ReadFile(filepath.Join(dir, idFile))
+	return strings.TrimSpace(strings.TrimPrefix(string(stored), formatLine())), err
+}
+
+// lockDir locks a node's directory, unless an older build has written it.
+func lockDir(dir string) (*dirlock.Lock, error) {
+	if err := dataformat.CheckDir(dir); err != nil {
+		return nil, err
+	}
+	return dirlock.Acquire(dir)
+}
 
 // claim records id in the directory. It fails if that belongs to another node: votes and
 // acknowledgements of one node must not come from the state of another.
 func claim(dir, id string) error {
-	path := filepath.Join(dir, idFile)
-	stored, err := os.ReadFile(path)
+	stored, err := readID(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return atomicfile.ReplaceFile(path, []byte(id+"\n"), atomicfile.Sync)
+		return writeID(dir, id)
 	case err != nil:
 		return err
-	case strings.TrimSpace(string(stored)) != id:
+	case stored != id:
 		return fmt.Errorf("%s belongs to om %q, but this is %q: check that directories "+
-			"were not swapped and ozone.om.node.id did not change; otherwise %s is damaged: write %s into it",
-			dir, strings.TrimSpace(string(stored)), id, path, id)
+			"were not swapped and ozone.om.node.id did not change; otherwise %s is damaged: delete that file",
+			dir, stored, id, filepath.Join(dir, idFile))
 	}
 	return nil
 }

@@ -184,7 +184,7 @@ func (n *Node) openStores() (storedState, error) {
 }
 
 func (n *Node) tryStores() (m storedState, err error) {
-	if n.lock, err = dirlock.Acquire(n.cfg.Dir); err != nil {
+	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
 		return m, err
 	}
 	n.lock.Watch(dirlock.End)

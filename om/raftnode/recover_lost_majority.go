@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -103,11 +102,11 @@ func onlyMember(id string) raft.Configuration {
 
 // withStores opens the state in dir without joining the group.
 func withStores(dir string, use func(*Node, storedState) error) (err error) {
-	id, err := os.ReadFile(filepath.Join(dir, idFile))
+	id, err := readID(dir)
 	if err != nil {
 		return fmt.Errorf("%s is not the metadata directory of an om: %w", dir, err)
 	}
-	n := &Node{cfg: offline(dir, strings.TrimSpace(string(id)))}
+	n := &Node{cfg: offline(dir, id)}
 	defer func() { err = errors.Join(err, n.closeStores()) }()
 	m, err := n.openStores()
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
-	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
@@ -32,7 +31,7 @@ func CheckNotRestoring(dir string) error {
 // backup (see Unpack). dir must have no state; other files in it are kept. Each of the edits may change the tables, or
 // refuse them with an error.
 func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*table.Txn) error) (err error) {
-	lock, err := dirlock.Acquire(dir)
+	lock, err := lockDir(dir)
 	if err != nil {
 		return err
 	}
@@ -96,7 +95,7 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) err
 
 // newCheckpoint writes the other files for an imported table: checkpoint, term and id.
 func newCheckpoint(dir, id string, index, term uint64) (err error) {
-	if err := atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(id+"\n"), atomicfile.Sync); err != nil {
+	if err := writeID(dir, id); err != nil {
 		return err
 	}
 	logs, err := openLogStore(filepath.Join(dir, "log"), DefaultConfig().SegmentBytes, func(error) {})
