@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"os"
@@ -15,18 +16,26 @@ import (
 
 // olderFiles returns the files by which directories and backups of the build 23301cf4 are known, with their content.
 func olderFiles() map[string]string {
-	const header = `{"Format":1,"Cluster":"CID-1","OM":"om1","Index":7,"Term":2}`
 	files := map[string]string{
 		"om/om.id":            "om1\n",
 		"folder/om/om.id":     "om1\n",
 		"backup/key":          "\x08\x01\x12\x04salt\x1a\x06sealed",
-		"metadata/1.ozbackup": string(binary.BigEndian.AppendUint32([]byte("OZBACKUP"), uint32(len(header)))) + header,
+		"metadata/1.ozbackup": olderMetadataBackup(),
 	}
 	for i, dir := range []string{"datanode", "volume/slot-0", "folder/datanode-1", "disk1/datanode-1", "disk2/datanode-1"} {
 		files[dir+"/version"] = "1\n"
 		files[dir+"/datanode.id"] = fmt.Sprintf("0b9c2f6e-54a1-4c57-9d1e-00000000000%d\n", i)
 	}
 	return files
+}
+
+// olderMetadataBackup returns a complete backup of om's metadata, with an empty stream.
+func olderMetadataBackup() string {
+	const header = `{"Format":1,"Cluster":"CID-1","OM":"om1","Index":7,"Term":2}`
+	body := append(binary.BigEndian.AppendUint32([]byte("OZBACKUP"), uint32(len(header))), header...)
+	end := binary.BigEndian.AppendUint64([]byte("OZBACKND"), uint64(len(body)))
+	end = binary.BigEndian.AppendUint32(end, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
+	return string(body) + string(end)
 }
 
 // describeTree returns the time, the mode and the content of everything in dir, by path.

@@ -48,7 +48,7 @@ func everyOM(s *cli.Session) (*omclient.Client, error) {
 
 func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir string) error {
 	if _, err := backup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
-		return err
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "back up om's metadata")
 	}
 	from, atLeast, led := backup.Sources(ctx, oms.OMs())
 	if len(from) == 0 {

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 const (
@@ -34,7 +36,7 @@ func CheckDir(dir string) error {
 		older = older || isOlderDatanode(filepath.Join(dir, datanode))
 	}
 	if older {
-		return fmt.Errorf("%s: %w", dir, ErrOlder)
+		return ozerr.Wrap(ozerr.InvalidArgument, ErrOlder, "%s", dir)
 	}
 	return nil
 }
