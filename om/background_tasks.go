@@ -39,6 +39,11 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			Name: "delete freed blocks", Lane: containers, Batch: s.inTerm(s.deleteFreed),
 			Every: s.cfg.Blocks.DeleteInterval, Due: s.deletionIsUrgent, Oldest: s.oldestFreed,
 		},
+		{
+			// A batch for each tick, and not one after the other, leaves the processor to requests.
+			Name: "compare references", Lane: missing, Every: 24 * time.Hour, Due: s.isComparingReferences,
+			Batch: s.inTerm(func(_ context.Context, t *leaderState) error { return t.blocks.CompareReferences() }),
+		},
 		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
 		{Name: "count usage", Lane: rows, Batch: s.countUsage, Every: never},
 		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
@@ -116,11 +121,18 @@ func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
 }
 
+func (s *Server) isComparingReferences(time.Time) bool {
+	t := s.currentTerm()
+	return t != nil && t.blocks.IsComparing()
+}
+
 // oldestFreed returns how long ago the grace period of the oldest freed block has ended.
 func (s *Server) oldestFreed() time.Duration {
 	age, _ := raftnode.Read(s.node, func(tx *table.Txn) time.Duration { // 0 after an error
 		for _, row := range table.Deleted.Scan(tx, nil, nil) {
-			return time.Since(time.Unix(0, row.DeletedNs)) - s.cfg.Blocks.DeleteGrace
+			if !state.UseOf(tx, row.Id).InUse() { // the status names the others as contradictions
+				return time.Since(time.Unix(0, row.DeletedNs)) - s.cfg.Blocks.DeleteGrace
+			}
 		}
 		return 0
 	})

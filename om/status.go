@@ -69,7 +69,12 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	}
 	s.describeOMs(ctx, f)
 	s.describeForeignNodes(t, f)
-	if err := s.node.View(func(tx *table.Txn) error { s.describeStore(tx, f); return nil }); err != nil {
+	err = s.node.View(func(tx *table.Txn) error {
+		s.describeStore(tx, f)
+		f.Contradictions = t.blocks.Contradictions(tx)
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	if t.repair.MissingObjectCount() > 0 {

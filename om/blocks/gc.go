@@ -35,6 +35,8 @@ type collector struct {
 	propose proposeFunc
 	readers *readers
 
+	contradictions contradictions
+
 	// Only step and replicasChanged use these fields. They do not run at the same time.
 	lag       time.Duration // grace periods are judged at the time lag before now
 	short     bool          // see SetShort
@@ -42,7 +44,7 @@ type collector struct {
 	met       misdated
 	index     uint64 // position of the next row
 	ordinal   uint32
-	kept      []*ompb.DeletedBlock        // rows before that position whose blocks are being read
+	kept      []*ompb.DeletedBlock        // rows before that position whose blocks are being read or in use
 	unordered map[string][]*pendingDelete // by node
 
 	freeing atomic.Pointer[time.Time] // see noteFreeing
@@ -89,8 +91,11 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 		return nil
 	}
 	err := view(func(tx *table.Txn) error {
-		g.take(g.collect(tx, now, min(room, g.cfg.DeleteLimit)))
-		return nil
+		pending := g.collect(tx, now, min(room, g.cfg.DeleteLimit))
+		if tx.Err() == nil { // a reference that could not be read looks like none
+			g.take(pending)
+		}
+		return tx.Err()
 	})
 	if err != nil {
 		return err
@@ -99,12 +104,13 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 }
 
 // collect returns blocks whose grace period is over. Rows are in the order of deletion, so it
-// stops at the first one that is too young. Blocks that are being read are kept for the next step.
+// stops at the first one that is too young. Blocks that are being read, or are in use although they have
+// a row, are kept for the next step.
 func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingDelete {
 	nodes := map[uint64][]*commonpb.Node{}
 	var out []*pendingDelete
 	add := func(row *ompb.DeletedBlock) {
-		if g.readers.has(row, now, g.lag) {
+		if g.readers.has(row, now, g.lag) || g.contradictions.keeps(tx, row.Id) {
 			g.kept = append(g.kept, row)
 			return
 		}
@@ -116,10 +122,7 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 		for _, n := range nodes[id] {
 			t.waiting[n.Id] = true
 		}
-		// A block that belongs to an object is never in this table. If it were, it would be kept.
-		if !state.BlockReferenced(tx, row.Id) {
-			out = append(out, t)
-		}
+		out = append(out, t)
 	}
 	kept := g.kept
 	g.kept = nil

@@ -124,9 +124,8 @@ func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 		}
 		table.References.Delete(c.tx, row)
 		r, ok := c.blockRow(id)
-		if !ok || r.refs == 0 {
-			c.tx.Corrupt("block with a reference has no row")
-			return
+		if !ok || r.refs == 0 { // the count was wrong, which the status has shown (blocks_in_use.go)
+			continue
 		}
 		r.refs--
 		c.putBlockRow(id, r)

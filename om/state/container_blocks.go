@@ -2,45 +2,40 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"iter"
+	"math"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// BlocksOf returns the blocks of the container that have a reference, or were deleted and still have a
+// BlocksOf returns the blocks of the container that are in use, or were deleted and still have a
 // row, in order of local ids, starting after the given one.
 func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBlock] {
 	return func(yield func(*ompb.ContainerBlock) bool) {
-		for name, v := range table.Blocks.Scan(tx, table.U64(container), append(table.BlockKey(container, after), 0)) {
-			row, ok := decodeBlockRow(tx, v)
-			if !ok {
-				return
-			}
-			b := &ompb.ContainerBlock{
-				Local:  binary.BigEndian.Uint64(name[8:]),
-				Length: row.length,
-				Crc32C: row.crc,
-				HasCrc: row.hasCRC,
-				Freed:  row.refs == 0,
-			}
-			if !yield(b) {
+		if after == math.MaxUint64 {
+			return
+		}
+		prefix, from := table.U64(container), table.BlockKey(container, after+1)
+		for u := range joinUses(tx, table.Blocks.Scan(tx, prefix, from), table.References.Scan(tx, prefix, from)) {
+			if !yield(u.listed(tx)) {
 				return
 			}
 		}
 	}
 }
 
-// BlocksSince returns, in order, the blocks that have a reference and had none at an index, with their containers.
-// There may be older ones among them. With index 0 it returns all that have a reference. Do not keep a block.
+// BlocksSince returns, in order, the blocks that are in use and were not at an index, with their containers.
+// There may be older ones among them. With index 0 it returns all that are in use.
 func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
-		b := &ompb.ContainerBlock{}
-		for name, v := range table.Blocks.WrittenSince(tx, index) {
-			row, ok := decodeBlockRow(tx, v)
-			b.Local, b.Length, b.Crc32C = binary.BigEndian.Uint64(name[8:]), row.length, row.crc
-			if !ok || (row.refs > 0 && !yield(binary.BigEndian.Uint64(name), b)) {
+		for u := range joinUses(tx, table.Blocks.WrittenSince(tx, index), table.References.WrittenSince(tx, index)) {
+			if !u.hasRow {
+				if u.readRow(tx); u.Count() > 0 { // an old block, of which only a reference has changed
+					continue
+				}
+			}
+			if u.InUse() && !yield(u.Container, u.listed(tx)) {
 				return
 			}
 		}

@@ -170,7 +170,7 @@ func (c *call) fenceContainers(r *ompb.FenceContainers) (*ompb.Response, error) 
 // forgetContainers removes the containers that can never have a block again. Their ids are not used again.
 func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error) {
 	for _, id := range r.Containers {
-		if Container(c.tx, id).GetFenced() && !holdsAny(table.Blocks.Iter(c.tx, table.U64(id))) {
+		if Container(c.tx, id).GetFenced() && !hasBlockRows(c.tx, id) {
 			table.Containers.Delete(c.tx, table.U64(id))
 		}
 	}

@@ -38,6 +38,16 @@ func lostContainers(f *Facts) *ompb.Problem {
 			"\"ozone sh bucket purge-history\" drops those.", nil)
 }
 
+func contradictedBlocks(f *Facts) *ompb.Problem {
+	if len(f.Contradictions) == 0 {
+		return nil
+	}
+	return problem(ompb.Problem_ERROR, "The metadata contradicts itself about "+plural(len(f.Contradictions), "block"),
+		"om's records disagree about whether objects use these blocks, so the blocks are kept and can still be read. "+
+			"The cause is a bug or damaged metadata.",
+		"Keep the present backups of the metadata, and report this as a bug, with the lines below.", f.Contradictions)
+}
+
 func massChanges(f *Facts) *ompb.Problem {
 	return warning("Much of a bucket was deleted or overwritten",
 		"This may be an accident or an attack. The old objects are kept only for the undo window.",

@@ -51,6 +51,8 @@ type Facts struct {
 	Jobs        []*ompb.JobStatus
 	Backup      *ompb.BackupState
 
+	Contradictions []string // blocks about whose use the metadata contradicts itself
+
 	MassChanges  []string // recent deletions and overwrites of much of a bucket
 	Past         uint64   // bytes of all past versions
 	Freeing      bool     // space is short, and deleted blocks are about to free some
@@ -90,8 +92,8 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	}
 	for _, check := range []check{
 		restoring, paused,
-		missingObjects, lostContainers, massChanges, writable, symptom(deadDatanodes), symptom(failedDisks), fullDisks,
-		underReplicated,
+		missingObjects, lostContainers, contradictedBlocks, massChanges, writable,
+		symptom(deadDatanodes), symptom(failedDisks), fullDisks, underReplicated,
 		shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,

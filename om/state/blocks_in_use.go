@@ -1,0 +1,131 @@
+// Two independent facts say whether a block is in use: the count in the block's row, and the reference rows.
+//
+// Invariant: a block is unused only if both facts say so. Everything that destroys bytes, or leaves bytes out of a
+// copy, asks the functions of this file, directly or through BlocksOf and BlocksSince.
+
+package state
+
+import (
+	"encoding/binary"
+	"iter"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// BlockUse holds both facts about a block.
+type BlockUse struct {
+	Container, Local uint64
+	References       uint32 // the number of reference rows
+
+	row    blockRow
+	hasRow bool
+}
+
+// Count returns the number of references according to the block's row, which is 0 if the row is missing.
+func (u BlockUse) Count() uint32 { return u.row.refs }
+
+// InUse reports whether at least one of the facts says that the block is needed.
+func (u BlockUse) InUse() bool { return u.Count() > 0 || u.References > 0 }
+
+// UseOf returns the facts about one block.
+func UseOf(tx *table.Txn, id *commonpb.BlockID) BlockUse {
+	u := BlockUse{Container: id.GetContainer(), Local: id.GetLocal()}
+	u.readRow(tx)
+	for range table.References.Scan(tx, table.BlockKey(u.Container, u.Local), nil) {
+		u.References++
+	}
+	return u
+}
+
+func (u *BlockUse) readRow(tx *table.Txn) {
+	u.row, u.hasRow = (&call{tx: tx}).blockRow(blockID{u.Container, u.Local})
+}
+
+// UsesFrom returns, in order, the facts about all blocks that have a row of either kind, beginning at a row key.
+func UsesFrom(tx *table.Txn, from []byte) iter.Seq[BlockUse] {
+	return joinUses(tx, table.Blocks.Scan(tx, nil, from), table.References.Scan(tx, nil, from))
+}
+
+// joinUses merges sorted block rows and sorted reference rows.
+func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
+	return func(yield func(BlockUse) bool) {
+		next, stop := iter.Pull(countReferences(references))
+		defer stop()
+		referenced, more := next()
+		for key, value := range rows {
+			u := useAt(key)
+			if u.row, u.hasRow = decodeBlockRow(tx, value); !u.hasRow {
+				return
+			}
+			for ; more && !u.before(referenced); referenced, more = next() {
+				if !referenced.before(u) {
+					u.References = referenced.References
+				} else if !yield(referenced) {
+					return
+				}
+			}
+			if !yield(u) {
+				return
+			}
+		}
+		for more && yield(referenced) {
+			referenced, more = next()
+		}
+	}
+}
+
+// countReferences returns each block of sorted reference rows once, with the number of its rows.
+func countReferences(references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
+	return func(yield func(BlockUse) bool) {
+		var u BlockUse
+		for key := range references {
+			if next := useAt(key); u.References == 0 || u.before(next) {
+				if u.References > 0 && !yield(u) {
+					return
+				}
+				u = next
+			}
+			u.References++
+		}
+		if u.References > 0 {
+			yield(u)
+		}
+	}
+}
+
+// useAt returns the block with which the key of a block row or of a reference row begins.
+func useAt(key []byte) BlockUse {
+	return BlockUse{Container: binary.BigEndian.Uint64(key), Local: binary.BigEndian.Uint64(key[8:])}
+}
+
+func (u BlockUse) before(other BlockUse) bool {
+	return u.Container < other.Container || (u.Container == other.Container && u.Local < other.Local)
+}
+
+// listed returns the block as datanodes and backups need it. If the block's row is missing, the length and the
+// checksum come from an object that refers to the block, so that the block can still be repaired.
+func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
+	b := &ompb.ContainerBlock{
+		Local: u.Local, Length: u.row.length, Crc32C: u.row.crc, HasCrc: u.row.hasCRC, Freed: !u.InUse(),
+	}
+	if u.hasRow {
+		return b
+	}
+	NewReferences(tx).Of(u.Container, u.Local, nil, func(r Reference) bool {
+		for _, piece := range r.Key.Blocks {
+			if idOf(piece) == (blockID{u.Container, u.Local}) {
+				b.Length, b.Crc32C, b.HasCrc = piece.BlockLength, piece.Crc32C, true
+			}
+		}
+		return b.Length == 0
+	})
+	return b
+}
+
+// hasBlockRows reports whether a container has a block row or a reference row.
+func hasBlockRows(tx *table.Txn, container uint64) bool {
+	prefix := table.U64(container)
+	return holdsAny(table.Blocks.Iter(tx, prefix)) || holdsAny(table.References.Iter(tx, prefix))
+}
