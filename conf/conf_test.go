@@ -134,6 +134,16 @@ func TestUnknownKeysWarn(t *testing.T) {
 	}
 }
 
+func TestRemovedSettingIsRefused(t *testing.T) {
+	const name = "mini.s3g.source.url"
+	_, file := site(t, property(name, "http://minio:9000"))
+	for _, o := range []Options{{File: file}, {Defines: []string{name + "=x"}}, {Environ: []string{envPrefix + name + "=x"}}} {
+		if _, err := Load(o); err == nil || !strings.Contains(err.Error(), name+" was removed") {
+			t.Errorf("%+v: %v", o, err)
+		}
+	}
+}
+
 func TestOlderName(t *testing.T) {
 	c, err := Load(Options{Defines: []string{"ozone.replication=1"}})
 	if err != nil {

@@ -55,6 +55,9 @@ func Load(o Options) (*Config, error) {
 		}
 		c.put(key, value, "command line -D "+key)
 	}
+	if err := c.refuseRemoved(); err != nil {
+		return nil, err
+	}
 	c.warnUnknown()
 	if err := c.check(); err != nil {
 		return c, err
@@ -96,6 +99,18 @@ func (c *Config) Environ() []string {
 		list = append(list, envPrefix+name+"="+s.raw)
 	}
 	return list
+}
+
+// refuseRemoved returns an error for the settings of reading through during an import. Other unknown keys only cause a
+// warning, but a gateway that ignored these would tell clients that their objects do not exist.
+func (c *Config) refuseRemoved() error {
+	for name, s := range c.set {
+		if strings.HasPrefix(name, "mini.s3g.source.") {
+			return fmt.Errorf("%s: the setting %s was removed: gateways no longer read from the source of an import. "+
+				"Finish \"ozone s3 import\" before clients switch, and remove the setting", s.source, name)
+		}
+	}
+	return nil
 }
 
 // put stores a value under the canonical name of its key, without checking it.

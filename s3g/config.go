@@ -20,7 +20,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend/forwarded"
-	"github.com/mini-ozone/mini-ozone/s3g/migrate/readthrough"
 	"github.com/mini-ozone/mini-ozone/s3g/objects"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -53,10 +52,6 @@ type Config struct {
 	LogInterval time.Duration `conf:"mini.s3g.bucket.logging.interval"`
 
 	Audit audit.Config
-
-	// Source is the store from which buckets are being imported. Objects that have not been copied
-	// yet are read from there. nil: none.
-	Source *readthrough.Source
 
 	Conf   func(io.Writer) error // writes the effective configuration, for /conf; may be nil
 	Pprof  bool                  `conf:"hdds.profiler.endpoint.enabled"`
@@ -113,15 +108,6 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	}
 	if err := cfg.encryption(c); err != nil {
 		return cfg, err
-	}
-	if address := c.String("mini.s3g.source.url"); address != "" {
-		cfg.Source, err = readthrough.New(readthrough.Options{
-			URL: address, Buckets: c.Strings("mini.s3g.source.buckets"),
-			AccessKey: c.String("mini.s3g.source.access.key"), SecretKey: c.String("mini.s3g.source.secret.key"),
-		})
-		if err != nil {
-			return cfg, fmt.Errorf("s3g: mini.s3g.source.url: %w", err)
-		}
 	}
 	return cfg, cfg.Validate()
 }

@@ -67,7 +67,7 @@ type gateway struct {
 
 func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger) (*gateway, error) {
 	base := store
-	store = &history.Store{Store: withOptionalObjects(base, &cfg), Base: base}
+	store = &history.Store{Store: withOptionalObjects(base), Base: base}
 	who, err := access.New(cfg.Security, store)
 	if err != nil {
 		return nil, err

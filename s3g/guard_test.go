@@ -123,10 +123,8 @@ func (s *guard) DeleteBucket(ctx context.Context, ref client.BucketRef, owner st
 }
 
 func (s *guard) SetBucket(ctx context.Context, ref client.BucketRef, c client.BucketChange, owner string) (client.Bucket, error) {
-	op := s.requestOf(ctx).Op
-	forMarkers := c.Versioning == "Suspended" && (op == "DeleteObject" || op == "DeleteObjects" || op == "RenameObject") // during an import
 	s.needsIf(ctx, ref.Bucket, map[string]bool{
-		"s3:PutBucketVersioning": c.Versioning != "" && !forMarkers, "s3:PutBucketObjectLockConfiguration": c.ObjectLock != nil,
+		"s3:PutBucketVersioning": c.Versioning != "", "s3:PutBucketObjectLockConfiguration": c.ObjectLock != nil,
 		"s3:PutBucketOwnershipControls": c.ObjectOwnership != nil, "s3:PutBucketAcl": c.ACL != nil,
 		"s3:PutBucketPublicAccessBlock": c.PublicAccessBlock != nil || c.NoPublicAccessBlock,
 		"s3:PutEncryptionConfiguration": c.Encryption != nil, "what no action allows": c.Owner != "",

@@ -186,16 +186,14 @@ func TestUndoSendsEvents(t *testing.T) {
 	}
 }
 
-// The past has what was stored here at that time, whatever its date, and not what only the source of an import has.
+// The past has what was stored here at that time, whatever its date.
 func TestPastOfImports(t *testing.T) {
-	w, theirs := importing(t)
-	theirs("theirs", "not copied yet")
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
 	w.snapshot("empty")
 	w.ok("root", "PUT /bucket/replica", "copied", "x-minio-source-replication-request", "true",
 		"x-amz-replication-status", "REPLICA", "x-minio-source-mtime", "2020-01-02T03:04:05Z")
 	w.snapshot("s")
-	w.reads("root", "/bucket/theirs", "not copied yet")
-	w.fails("root", "GET /bucket/.snapshot/s/theirs", "", 404, "NoSuchKey")
 	w.lists("prefix=.snapshot/empty/", "")
 	w.lists("prefix=.snapshot/s/", ".snapshot/s/replica")
 	w.ok("root", "PUT /bucket/replica", "overwritten")

@@ -423,3 +423,25 @@ func TestUndeleteNeedsPermissions(t *testing.T) {
 	w.reads("alice", "/bucket/k", "of alice")
 	w.denied("alice", "PUT /bucket/private/k", "")
 }
+
+// keysOf returns the keys and common prefixes of a listing, in pages of size.
+func (w *town) keysOf(query, size string) (names []string) {
+	w.Helper()
+	token := ""
+	for range 50 {
+		doc := w.ok("root", "GET /bucket?list-type=2&max-keys="+size+query+token, "")
+		for _, tag := range []string{"Key", "Prefix"} {
+			for _, part := range strings.Split(doc, "<"+tag+">")[1:] {
+				if name, _, _ := strings.Cut(part, "<"); name != "" && (tag == "Key" || !strings.HasSuffix(query, "prefix="+name)) {
+					names = append(names, name)
+				}
+			}
+		}
+		if !strings.Contains(doc, "<IsTruncated>true<") {
+			return names
+		}
+		token = "&continuation-token=" + between(doc, "<NextContinuationToken>", "<")
+	}
+	w.Fatal("the listing does not end")
+	return nil
+}

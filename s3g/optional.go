@@ -8,7 +8,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/s3g/accesslog"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/imported"
-	"github.com/mini-ozone/mini-ozone/s3g/migrate/readthrough"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/admin"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -27,12 +26,9 @@ type optional struct {
 	replicationAPI replication.Operations
 }
 
-// withOptionalObjects returns a store that also serves Veeam's documents and the objects that an import has not copied
-// yet, and in which imported versions keep their dates and ids.
-func withOptionalObjects(store storage.Store, cfg *Config) storage.Store {
-	if cfg.Source != nil {
-		store = readthrough.Store{Store: store, Source: cfg.Source, Secure: cfg.Secure}
-	}
+// withOptionalObjects returns a store that also serves Veeam's documents, and in which imported versions keep their
+// dates and ids.
+func withOptionalObjects(store storage.Store) storage.Store {
 	return &imported.Store{Store: &veeam.Store{Store: store}}
 }
 

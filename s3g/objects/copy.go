@@ -16,7 +16,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
-	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
 // CopyObject handles PUT with x-amz-copy-source.
@@ -227,9 +226,6 @@ func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 // number is not sharable: its copy is a single part, so that more bytes can be appended. This does
 // not apply to objects that are larger than a part can be.
 func sharable(from *client.Object, spec encryption.Spec) bool {
-	if storage.OnlyAtSource(from) {
-		return false
-	}
 	if n := len(from.Parts); n > 0 && from.Parts[n-1].Number >= maxParts && from.Size <= request.MaxPart {
 		return false
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
-	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
 // partNumber returns the part number in the query.
@@ -129,8 +128,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 // be one part of src, or all of an object without parts: the digests of other ranges are unknown, and a piece of a
 // block would keep all of it on the disks. Clients that upload and copy with the same part size ask for such ranges.
 func (s *Service) sharablePart(src *client.Object, want span, up *client.Upload) (client.Part, bool) {
-	if src.Encryption != nil || up.Encryption != nil || storage.OnlyAtSource(src) ||
-		!s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
+	if src.Encryption != nil || up.Encryption != nil || !s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
 		return client.Part{}, false
 	}
 	parts, at := src.Parts, int64(0)

@@ -133,6 +133,3 @@ type Store interface {
 // NoGeneration is the generation of no object. If the source does not exist, om may know the client
 // token, but must not rename an object that appears now.
 const NoGeneration = math.MaxUint64
-
-// OnlyAtSource reports whether an object has not been copied from the source of an import yet.
-func OnlyAtSource(o *client.Object) bool { return o.Generation == 0 }

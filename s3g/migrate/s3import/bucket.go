@@ -204,7 +204,7 @@ func (b *bucketImport) find(ctx context.Context, key string) (source, here []ver
 		source, err = b.from.find(ctx, b.name, key, b.versioned)
 	}
 	if err == nil {
-		here, err = b.to.listed(ctx, b.name, key, true) // a GET could be answered by the source
+		here, err = b.to.listed(ctx, b.name, key, true)
 	}
 	return source, here, err
 }
