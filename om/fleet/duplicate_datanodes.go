@@ -47,9 +47,6 @@ func NewProcesses(stale time.Duration, now func() time.Time) *Processes {
 // Unavailable while it is not known whether the admitted process still runs, DuplicateNode if it
 // does.
 func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
-	if hb.Process == 0 { // a version that does not name its processes
-		return nil
-	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	id, now := hb.Node.Id, i.now()

@@ -2026,16 +2026,16 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\a \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
 	"background\x18\b \x01(\bR\n" +
-	"background\"\xce\x01\n" +
+	"background\"\xc6\x01\n" +
 	"\fReadResponse\x12%\n" +
 	"\x0epayload_offset\x18\x01 \x01(\x04R\rpayloadOffset\x12!\n" +
 	"\fblock_length\x18\x02 \x01(\x04R\vblockLength\x12\x12\n" +
 	"\x04unit\x18\x03 \x01(\rR\x04unit\x12\x1c\n" +
 	"\tchecksums\x18\x04 \x03(\aR\tchecksums\x12:\n" +
-	"\blocation\x18\xab\x01 \x01(\v2\x1d.ozone.datanode.BlockLocationR\blocationJ\x06\b\xb4\x01\x10\xb5\x01\"[\n" +
+	"\blocation\x18\xab\x01 \x01(\v2\x1d.ozone.datanode.BlockLocationR\blocation\"U\n" +
 	"\rBlockLocation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x122\n" +
-	"\x06pieces\x18\x02 \x03(\v2\x1a.ozone.datanode.BlockPieceR\x06piecesJ\x04\b\x03\x10\x04\"<\n" +
+	"\x06pieces\x18\x02 \x03(\v2\x1a.ozone.datanode.BlockPieceR\x06pieces\"<\n" +
 	"\n" +
 	"BlockPiece\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
@@ -2107,7 +2107,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x04lost\x18x \x03(\x04R\x04lost\"O\n" +
 	"\bBadBlock\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb6\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb0\x01\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x16\n" +
@@ -2115,7 +2115,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\bcapacity\x18\x03 \x01(\x04R\bcapacity\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tremaining\x18\x05 \x01(\x04R\tremaining\x12\x16\n" +
-	"\x06device\x18\a \x01(\x04R\x06deviceJ\x04\b\b\x10\t\"\xc8\x02\n" +
+	"\x06device\x18\a \x01(\x04R\x06device\"\xc8\x02\n" +
 	"\x11HeartbeatResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -2144,14 +2144,14 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"max_length\x18\x06 \x01(\x04R\tmaxLength\x12\x12\n" +
 	"\x04user\x18\a \x01(\tR\x04user\x12\x1d\n" +
 	"\n" +
-	"expires_ns\x18\b \x01(\x03R\texpiresNs\"\xe0\x02\n" +
+	"expires_ns\x18\b \x01(\x03R\texpiresNs\"\xd4\x02\n" +
 	"\x05Order\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12C\n" +
 	"\rdelete_blocks\x18\x02 \x01(\v2\x1c.ozone.datanode.DeleteBlocksH\x00R\fdeleteBlocks\x12I\n" +
 	"\x0fclose_container\x18\x03 \x01(\v2\x1e.ozone.datanode.CloseContainerH\x00R\x0ecloseContainer\x12U\n" +
 	"\x13reconcile_container\x18\x04 \x01(\v2\".ozone.datanode.ReconcileContainerH\x00R\x12reconcileContainer\x12L\n" +
 	"\x10delete_container\x18\x05 \x01(\v2\x1f.ozone.datanode.DeleteContainerH\x00R\x0fdeleteContainerB\x06\n" +
-	"\x04whatJ\x04\b\x06\x10\aJ\x04\b\a\x10\b\"\xe1\x01\n" +
+	"\x04what\"\xe1\x01\n" +
 	"\x12ReconcileContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12,\n" +
 	"\asources\x18\x02 \x03(\v2\x12.ozone.common.NodeR\asources\x12\x14\n" +
