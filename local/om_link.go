@@ -34,6 +34,7 @@ type call struct {
 	Index     uint64
 	N         int
 	Last      bool
+	Previous  bool
 	Data      []byte
 	Addresses [2]string // of RPC and the web pages
 }
@@ -82,7 +83,7 @@ func serveJournal(conn net.Conn, j raftnode.Journal, ready func(rpc, pages strin
 		case "Records":
 			r.Records, err = j.Records(c.Index)
 		case "BasePart":
-			r.Data, err = j.BasePart(c.N)
+			r.Data, err = j.BasePart(c.Previous, c.N)
 		case "AddBasePart":
 			err = j.AddBasePart(c.Index, c.N, c.Data, c.Last)
 		case "Ready":
@@ -138,8 +139,8 @@ func (j linkedJournal) Records(index uint64) ([][]byte, error) {
 	return r.Records, err
 }
 
-func (j linkedJournal) BasePart(n int) ([]byte, error) {
-	r, err := j.base.do(call{Method: "BasePart", N: n})
+func (j linkedJournal) BasePart(previous bool, n int) ([]byte, error) {
+	r, err := j.base.do(call{Method: "BasePart", Previous: previous, N: n})
 	return r.Data, err
 }
 

@@ -136,7 +136,7 @@ func (s *Server) describeForeignNodes(t *leaderState, f *status.Facts) {
 func (s *Server) describeOMs(ctx context.Context, f *status.Facts) {
 	for _, m := range s.member.Standings(ctx) {
 		om := status.OM{ID: m.ID, Member: m.Joined, Configured: m.Configured, Reachable: m.Answers, Disk: m.Disk,
-			Replaced: m.Replaced}
+			Replaced: m.Replaced, Differs: m.Differs}
 		om.Foreign = s.member.ForeignCluster(m.ID)
 		if m.Answers { // otherwise the last report of its clock is old
 			om.Clock = s.member.ClockTrouble(m.ID)

@@ -158,9 +158,13 @@ func (j Journal) Records(index uint64) ([][]byte, error) {
 }
 
 // BasePart implements raftnode.Journal.
-func (j Journal) BasePart(n int) ([]byte, error) {
+func (j Journal) BasePart(previous bool, n int) ([]byte, error) {
 	m, err := j.read(func(files *journal) string {
-		for _, name := range []string{partName(files.base(), n), partName(files.base(), n) + lastPart} {
+		base := files.base()
+		if previous {
+			base = files.previousBase()
+		}
+		for _, name := range []string{partName(base, n), partName(base, n) + lastPart} {
 			if files.files[name] > 0 {
 				return name
 			}
@@ -219,7 +223,9 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 			return fmt.Errorf("there is a base at entry %d already", files.base())
 		}
 		files.trim() // what an earlier attempt has left
-		if slices.ContainsFunc(s.copies(), func(d *Disk) bool { return !files.fitsOn(d) }) {
+		if !s.hasRoomForBase() {
+			files.dropPrevious() // for the next attempt
+			s.prune(s.copies())
 			return errNoRoom
 		}
 	}
@@ -234,6 +240,9 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		files.files[name] = int64(len(content))
 	}
 	if err == nil && last {
+		if s.damagedAt.Load() > 0 || !s.hasRoomForBase() {
+			files.dropPrevious()
+		}
 		if files.asked = 0; index > s.damagedAt.Load() { // an earlier base may itself have lost parts
 			s.damagedAt.Store(0)
 		}
@@ -248,9 +257,25 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 // spareBytes is the space that stays free for the log when a copy of the journal or a base is written.
 const spareBytes = 4 << 20
 
-// fitsOn reports whether a disk has room for a copy of the journal.
+// hasRoomForBase reports whether a new base fits on all disks with a copy.
+func (s *Set) hasRoomForBase() bool {
+	return !slices.ContainsFunc(s.copies(), func(d *Disk) bool { return !s.journal.fitsOn(d) })
+}
+
+// fitsOn reports whether a disk has room for a copy of the journal without the previous base.
 func (j *journal) fitsOn(d *Disk) bool {
 	base, log := j.sizes()
 	_, free := d.Space()
 	return free >= uint64(base+log)+spareBytes
+}
+
+// makeRoomOn gives up the previous base if a disk has no room for it. Another copy is worth more.
+func (j *journal) makeRoomOn(d *Disk) {
+	needed := uint64(spareBytes)
+	for _, size := range j.files {
+		needed += uint64(size)
+	}
+	if _, free := d.Space(); free < needed {
+		j.dropPrevious()
+	}
 }

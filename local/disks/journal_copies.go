@@ -288,6 +288,7 @@ func (s *Set) nextCopy(leaving string) (to *Disk) {
 	}
 	if len(free) > 0 {
 		if to = roomiest(free); s.journal.fitsOn(to) {
+			s.journal.makeRoomOn(to)
 			delete(s.journal.current, to)
 		} else {
 			to = nil

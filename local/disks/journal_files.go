@@ -2,9 +2,11 @@ package disks
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -15,6 +17,8 @@ import (
 //
 //	base-INDEX-PART, base-INDEX-PART.last   om's tables as of an entry, in parts; the last one completes the base
 //	log-INDEX                               the entries from INDEX on; only the newest of these files grows
+//
+// The base before the newest is kept too, with the log after it, while there is room.
 //
 // A file is a sequence of records. A record consists of recordMagic, a CRC32C u32, the length u32 of its data, the
 // index u64 of its last entry, and the data. The checksum also covers the file's name and the record's offset.
@@ -148,10 +152,22 @@ func (j *journal) forgetBrokenBases() {
 func (j *journal) names() []string { return append(slices.Sorted(maps.Keys(j.files)), j.tail) }
 
 // base returns the index of the newest complete base, 0 if there is none.
-func (j *journal) base() (index uint64) {
+func (j *journal) base() uint64 { return j.baseBefore(math.MaxUint64) }
+
+// previousBase returns the index of the complete base before the newest, 0 if the journal lacks it or its log.
+func (j *journal) previousBase() uint64 {
+	if previous := j.baseBefore(j.base()); j.logWith(previous+1) != "" {
+		return previous
+	}
+	return 0
+}
+
+func (j *journal) baseBefore(limit uint64) (index uint64) {
 	for name := range j.files {
-		if strings.HasSuffix(name, lastPart) {
-			i, _ := indexOf(name)
+		if !strings.HasSuffix(name, lastPart) {
+			continue
+		}
+		if i, _ := indexOf(name); i < limit {
 			index = max(index, i)
 		}
 	}
@@ -168,18 +184,30 @@ func (j *journal) logWith(index uint64) (file string) {
 	return file
 }
 
-// trim forgets the files that the newest complete base replaces, and those of incomplete bases.
-func (j *journal) trim() {
-	base := j.base()
-	first := j.logWith(base + 1)
-	maps.DeleteFunc(j.files, func(name string, _ int64) bool {
-		return (isLog(name) && name < first) || (!isLog(name) && !strings.HasPrefix(name, basePrefix(base)))
-	})
+// trim forgets all bases but the last two complete ones, and the log before them.
+func (j *journal) trim() { j.files = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
+
+// dropPrevious forgets everything that the newest complete base replaces. The parts of a newer base stay.
+func (j *journal) dropPrevious() {
+	first, newest := j.logWith(j.base()+1), basePrefix(j.base())
+	maps.DeleteFunc(j.files, func(name string, _ int64) bool { return name < newest || (isLog(name) && name < first) })
 }
 
-// sizes returns the bytes in the bases and in the log, without the tail.
+// filesFrom returns the files of a base, of the log after it, and of the newest complete base.
+func (j *journal) filesFrom(base uint64) map[string]int64 {
+	files, first, oldest, newest := maps.Clone(j.files), j.logWith(base+1), basePrefix(base), basePrefix(j.base())
+	maps.DeleteFunc(files, func(name string, _ int64) bool {
+		if isLog(name) {
+			return name < first
+		}
+		return !strings.HasPrefix(name, oldest) && !strings.HasPrefix(name, newest)
+	})
+	return files
+}
+
+// sizes returns the bytes in the newest base and in the log after it, without the tail.
 func (j *journal) sizes() (base, log int64) {
-	for name, size := range j.files {
+	for name, size := range j.filesFrom(j.base()) {
 		if isLog(name) {
 			log += size
 		} else {

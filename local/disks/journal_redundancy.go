@@ -35,6 +35,7 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 	needed := max(s.fewestCopies(next), min(len(named), wantedCopies(len(next.Members), s.o.Parity)))
 	spares := slices.DeleteFunc(s.spares(next), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 	for len(kept) < max(needed, 2) && len(spares) > 0 && len(kept)+len(spares) >= needed && ctx.Err() == nil {
+		s.journal.dropPrevious() // writes wait for this copy
 		to := roomiest(spares)
 		spares = slices.DeleteFunc(spares, func(d *Disk) bool { return d == to })
 		proposed := s.auth.open && s.journal.current[to] // some labels may name it already

@@ -84,7 +84,7 @@ func (s *shelf) check() {
 	s.must(err)
 	var got []string
 	for n := 0; base > 0; n++ {
-		part, err := j.BasePart(n)
+		part, err := j.BasePart(false, n)
 		if s.must(err); len(part) == 0 {
 			break
 		}

@@ -57,6 +57,9 @@ func (m *Member) Info() (*ompb.Response, error) {
 		ClusterId: id, Fresh: g.Fresh && id == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
 		SecretKey:    m.cfg.SecretKey,
 		Acknowledged: m.progress.fromDatanodes()}
+	if info.Sums, err = m.node.RowSums(); err != nil {
+		return nil, err
+	}
 	m.Clocks.report(info)
 	info.Disk, info.Replaced = m.diskTrouble(), raftnode.DescribeDamaged(m.cfg.Dir)
 	for _, r := range g.Members {

@@ -16,14 +16,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// ErrDiverged means that this node has applied changes that the other nodes do not have and never will. It rejoins
-// the group with an empty directory.
+// ErrDiverged means that the state of this node is not that of the other nodes, and never will be. It rejoins the group
+// with an empty directory.
+var ErrDiverged = errors.New("the metadata of this om differs from that of the others")
+
+// wentBack is the reason for ErrDiverged if this node has applied changes that the other nodes do not have.
 //
 // Raft rules this out as long as every node keeps what it has acknowledged. But a majority can be put back to older
 // copies of its disks while another node is off. Both histories then have entries with the same indexes. Their
 // terms differ, because a group that starts again begins with a term of its own (newTerm).
-var ErrDiverged = errors.New(
-	"the other oms went back to older metadata and have gone on from it, so changes that only this om has are lost")
+const wentBack = "they went back to older metadata and have gone on from it, so changes that only this om has are lost"
 
 // These files contain the reason why the state beside them must not be used until it is recovered.
 const (
@@ -92,14 +94,18 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	if why == "" {
 		return false
 	}
-	err := fmt.Errorf("%w (%s)", ErrDiverged, why)
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
 	}
-	rpc.Respond(nil, err)
-	file := filepath.Join(t.node.cfg.Dir, divergedFile)
-	t.node.cfg.Diverged(errors.Join(err, atomicfile.ReplaceFile(file, []byte(why), atomicfile.Sync)))
+	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, why))
+	t.node.Diverge(wentBack + ": " + why)
 	return true
+}
+
+// Diverge ends the process with ErrDiverged and this reason. Open then fails in the same way.
+func (n *Node) Diverge(why string) {
+	err := atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, divergedFile), []byte(why), atomicfile.Sync)
+	n.cfg.Diverged(errors.Join(fmt.Errorf("%w (%s)", ErrDiverged, why), err))
 }
 
 // compareLogs returns the first difference that a request shows, "" if there is none.

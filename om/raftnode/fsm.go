@@ -45,6 +45,7 @@ type fsm struct {
 	db    *table.DB
 	ended bool
 
+	sums     recentSums
 	applied  progress
 	lastTime atomic.Int64
 	earliest atomic.Int64  // of the last applied request; equal to lastTime if the time was certain
@@ -149,6 +150,11 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			tx = f.db.Update()
 		}
 		out[i], last = f.applyEntry(tx, l), l
+		if l.Index%sumInterval == 0 {
+			f.commit(tx, last)
+			f.sums.note(f.db)
+			tx = nil
+		}
 	}
 	if tx != nil {
 		f.commit(tx, last)

@@ -22,9 +22,10 @@ type Journal interface {
 	Append(last uint64, record []byte) (baseDue bool, err error)
 	// Records returns consecutive records, of which one has the entry with this index.
 	Records(index uint64) ([][]byte, error)
-	// BasePart returns part n of the base, counted from 0, and nothing after the last.
-	BasePart(n int) ([]byte, error)
-	// AddBasePart stores part n of a new base. After the last part, the journal drops what the base replaces.
+	// BasePart returns part n of the base, counted from 0, and nothing after the last. With previous, the part is of
+	// the base before, if the journal still has that base and the log after it.
+	BasePart(previous bool, n int) ([]byte, error)
+	// AddBasePart stores part n of a new base. After the last part, the journal drops older bases and log.
 	AddBasePart(index uint64, n int, part []byte, last bool) error
 }
 
@@ -121,7 +122,8 @@ func (n *Node) openJournal() (m storedState, err error) {
 	return n.readState()
 }
 
-// openCache opens the table. If that is older than the base, it is built from the base.
+// openCache opens the table. If that is older than the base, it is built from the base, or else from the
+// previous one.
 func (n *Node) openCache(base uint64) (err error) {
 	dir, opts := filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions()
 	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil || n.fsm.applied.get() >= base {
@@ -132,7 +134,10 @@ func (n *Node) openCache(base uint64) (err error) {
 		return err
 	}
 	if _, _, err := table.Import(dir, &baseReader{journal: n.cfg.Journal}, opts); err != nil {
-		return err
+		if _, _, again := table.Import(dir, &baseReader{journal: n.cfg.Journal, previous: true}, opts); again != nil {
+			return err
+		}
+		n.log.Error().Err(err).Msg("the newest base cannot be used, so the tables are built from the one before")
 	}
 	n.fsm, err = openFSM(dir, opts, n.cfg.Release)
 	return err

@@ -27,8 +27,8 @@ func (n *Node) baseLoop() {
 }
 
 // writeBase exports the table to a journal, while further entries are applied. The last part completes the base, and
-// the journal then drops the log. So two things come first. Export verifies the table. And it is made durable, so that
-// a crash does not set it back before the base.
+// the journal then drops older files. So two things come first. Export compares the rows with their sum. And the table
+// is made durable, so that a crash does not set it back before the base.
 func (f *fsm) writeBase(ctx context.Context, journal Journal) error {
 	return f.view(func(tx *table.Txn) error {
 		w := &baseWriter{ctx: ctx, journal: journal, index: tx.Index()}
@@ -63,14 +63,15 @@ func (w *baseWriter) Write(p []byte) (int, error) {
 
 // baseReader joins the parts of a base.
 type baseReader struct {
-	journal Journal
-	parts   int
-	rest    []byte
+	journal  Journal
+	previous bool
+	parts    int
+	rest     []byte
 }
 
 func (r *baseReader) Read(p []byte) (n int, err error) {
 	if len(r.rest) == 0 {
-		if r.rest, err = r.journal.BasePart(r.parts); err != nil {
+		if r.rest, err = r.journal.BasePart(r.previous, r.parts); err != nil {
 			return 0, err
 		}
 		if r.parts++; len(r.rest) == 0 {

@@ -99,6 +99,22 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		lacking)
 }
 
+func differingOMs(f *Facts) *ompb.Problem {
+	var differing []string
+	for _, m := range f.OMs {
+		if m.Differs != "" {
+			differing = append(differing, m.ID+": "+m.Differs)
+		}
+	}
+	if len(differing) == 0 {
+		return nil
+	}
+	return problem(ompb.Problem_ERROR, "The oms have different metadata",
+		"They have applied the same changes, but their rows differ from the leader's. Some answers may be wrong.",
+		"Start all oms. One that differs from a majority ends, and gets the metadata of the others at its next start.",
+		differing)
+}
+
 func replacedMetadata(f *Facts) *ompb.Problem {
 	var aside []string
 	for _, m := range f.OMs {

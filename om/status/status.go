@@ -67,6 +67,7 @@ type OM struct {
 	Member, Configured, Reachable bool
 	Clock, Disk                   string   // what is wrong with them
 	Replaced                      []string // directories with metadata that it could not use, each with the reason
+	Differs                       string   // how its rows differ from those of the leader
 	Foreign                       string   // the other cluster that the om at its address belongs to
 }
 
@@ -97,7 +98,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,
-		lateTasks, replacedMetadata, recovered, lostSecrets, openMode,
+		lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,
 	} {
 		if p := check(f); p != nil {
 			s.Problems = append(s.Problems, p)

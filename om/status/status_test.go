@@ -99,6 +99,7 @@ func TestAssess(t *testing.T) {
 		"metadata disk full":               {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
 		"full soon":                        {func(f *Facts) { f.Growth = float64(240<<30) / (24 * 3600) }, "Space is running out", "", false},
 		"full in years":                    {func(f *Facts) { f.Growth = 1000 }, "", "", false},
+		"different rows":                   {func(f *Facts) { f.OMs[1].Differs = "it has 3 rows" }, "The oms have different metadata", "om2: it has 3 rows", true},
 		"damaged metadata":                 {func(f *Facts) { f.OMs[1].Replaced = []string{"/data/damaged-1 (x)"} }, "Metadata was replaced", "om2: /data/damaged-1 (x)", false},
 		"old copy of the metadata":         {func(f *Facts) { f.Datanodes[1].OldBackup = time.Hour }, "metadata has too few copies", "dn2 (2): its copy is 1h0m0s old", false},
 		"no room for copies": {func(f *Facts) {

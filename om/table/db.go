@@ -25,18 +25,21 @@ type position struct{ index, term uint64 }
 // DB is om's metadata store. There can be any number of Views, but only one Update at a time. All
 // methods are safe for concurrent use.
 type DB struct {
-	dir    string
-	b      *badger.DB
-	ro     bool
-	sync   func(path string) error // atomicfile.Sync; tests make it fail
-	writer sync.Mutex              // held by the Update transaction
-	hot    *hotRows
-	gaps   gaps
-	walk   walkLimits                                                     // tests change it
-	store  func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
+	dir   string
+	b     *badger.DB
+	ro    bool
+	sync  func(path string) error // atomicfile.Sync; tests make it fail
+	hot   *hotRows
+	gaps  gaps
+	walk  walkLimits                                                     // tests change it
+	store func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
 
 	unverified bool // Open has left the blocks of the tables to Verify
 	failure    failure
+
+	writer  sync.Mutex     // held by the Update transaction; guards the next two
+	sum     Sum            // of the last commit
+	results map[string]Sum // of recent rows of Results, see sumAfterWrites
 
 	barrier sync.Mutex // one Barrier at a time; guards the next two
 	note    []byte     // content of MANIFEST.NOTE
@@ -80,6 +83,7 @@ func Open(dir string, o Options) (*DB, error) {
 		walk:    walkLimits{seek: 32, record: 2000},
 		store:   storeRows,
 
+		results:    make(map[string]Sum),
 		unverified: unverified,
 	}
 	if err == nil {
@@ -111,17 +115,17 @@ func openError(dir string, err error) error {
 	return fmt.Errorf("open metadata in %s: %w", dir, err)
 }
 
-// checkCheckpoint compares the checkpoint with the applied row. A commit writes this row last, so it is
-// missing if the log was truncated before it.
+// checkCheckpoint compares the checkpoint with the applied row, and takes the Sum from there. A commit writes this row
+// last, so it is missing if the log was truncated before it.
 func (db *DB) checkCheckpoint() error {
 	if db.applied.index == 0 {
 		return nil
 	}
 	t := db.View()
 	defer t.Discard()
-	got, err := t.appliedRow()
-	if err != nil {
-		return err
+	var got position
+	if got, db.sum = t.appliedRow(); t.err != nil {
+		return t.err
 	}
 	if got != db.applied {
 		return fmt.Errorf("%w: checkpoint says index %d term %d, rows say %d and %d",
@@ -200,8 +204,20 @@ func (db *DB) discard() {
 	db.b.SetDiscardTs(low)
 }
 
-func applied(p position) []byte {
+// encodeApplied returns the value of the applied row.
+func encodeApplied(p position, sum Sum) []byte {
 	v := []byte{format}
-	v = binary.BigEndian.AppendUint64(v, p.index)
-	return binary.BigEndian.AppendUint64(v, p.term)
+	for _, field := range [...]uint64{p.index, p.term, sum.Rows, sum.Hash} {
+		v = binary.BigEndian.AppendUint64(v, field)
+	}
+	return v
+}
+
+// decodeApplied decodes the value of the applied row, without the format byte.
+func decodeApplied(v []byte) (position, Sum, error) {
+	if len(v) != 32 {
+		return position{}, Sum{}, fmt.Errorf("%w: the applied row has %d bytes", ErrCorrupt, len(v))
+	}
+	field := binary.BigEndian.Uint64
+	return position{field(v), field(v[8:])}, Sum{field(v[16:]), field(v[24:])}, nil
 }

@@ -3,6 +3,7 @@ package table
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,13 +33,11 @@ const (
 )
 
 // Export writes a copy of the state that this view sees, for Import. Commits can run at the same time.
-// Only one row is in memory at a time. After an error, the stream has no end, so Import refuses it.
+// Only one row is in memory at a time. The stream gets its end only if the rows agree with their Sum. So an export
+// that lacks rows is never complete, and replaces no older one.
 func (t *Txn) Export(w io.Writer) error {
 	t.Fail(t.behind.wait())
-	p, err := t.appliedRow()
-	if err != nil {
-		return err
-	}
+	p, _ := t.appliedRow()
 	sum := crc32c.New()
 	out := bufio.NewWriterSize(io.MultiWriter(w, sum), 256<<10)
 	cluster, _ := Cluster.Get(t, nil)
@@ -47,25 +46,16 @@ func (t *Txn) Export(w io.Writer) error {
 	header = binary.BigEndian.AppendUint64(header, p.term)
 	header = append(binary.AppendUvarint(header, uint64(len(cluster))), cluster...)
 	out.Write(header) // bufio keeps the first error for Flush
-	it := t.b.NewIterator(badger.IteratorOptions{})
-	defer it.Close()
-	rows, frame := uint64(0), []byte(nil)
-	for it.Rewind(); it.Valid(); it.Next() {
-		item := it.Item()
-		err := item.Value(func(v []byte) error {
-			frame = binary.AppendUvarint(frame[:0], uint64(len(item.Key())))
-			frame = binary.AppendUvarint(frame, uint64(len(v)))
-			frame = append(append(frame, item.Key()...), v...)
-			_, err := out.Write(frame)
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("export row %q: %w", item.Key(), err)
-		}
-		rows++
-	}
-	if !t.intact() {
-		return t.err
+	var frame []byte
+	rows, err := t.eachVerifiedRow(func(key, value []byte) error {
+		frame = binary.AppendUvarint(frame[:0], uint64(len(key)))
+		frame = binary.AppendUvarint(frame, uint64(len(value)))
+		frame = append(append(frame, key...), value...)
+		_, err := out.Write(frame)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("export the tables: %w", err)
 	}
 	out.Write(binary.BigEndian.AppendUint64([]byte{0}, rows))
 	if err := out.Flush(); err != nil {
@@ -73,6 +63,31 @@ func (t *Txn) Export(w io.Writer) error {
 	}
 	_, err = w.Write(binary.BigEndian.AppendUint32(nil, sum.Sum32()))
 	return err
+}
+
+// eachVerifiedRow calls f with every row that badger has for a view, and returns their number. If they differ from
+// their Sum, the database fails.
+func (t *Txn) eachVerifiedRow(f func(key, value []byte) error) (count uint64, err error) {
+	it := t.b.NewIterator(badger.IteratorOptions{})
+	defer it.Close()
+	var rows tally
+	var value []byte
+	for it.Rewind(); t.intact() && it.Valid(); it.Next() {
+		if value, err = it.Item().ValueCopy(value); err != nil {
+			return 0, err
+		}
+		if err := rows.add(it.Item().Key(), value); err != nil {
+			return 0, t.db.fail(err)
+		}
+		if err := f(it.Item().Key(), value); err != nil {
+			return 0, err
+		}
+		count++
+	}
+	if err := rows.check(); err != nil && t.err == nil {
+		return 0, t.db.fail(err)
+	}
+	return count, t.err
 }
 
 // Import creates a database in dir, which must not exist, from the stream of an Export. It returns when
@@ -109,7 +124,7 @@ func importInto(dir string, r io.Reader, o Options) (p position, err error) {
 	return p, writeCheckpoint(dir, p, db.sync)
 }
 
-// buildTables writes the rows of the stream at an index, and checks the end of the stream. The rows are sorted, so they
+// buildTables writes the rows of the stream at an index, and checks its end and their Sum. The rows are sorted, so they
 // go straight into the tables of the lowest level, without logs and compactions.
 func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
 	defer w.Cancel()
@@ -119,15 +134,19 @@ func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
 	batch := z.NewBuffer(2*batchBytes, "import")
 	defer batch.Release() //nolint:errcheck // it is in memory
 	var last []byte
+	var rows tally
 	for count := uint64(0); ; count++ {
 		key, value, err := in.row()
 		switch {
 		case err != nil:
 			return err
 		case key == nil:
-			return errors.Join(in.trailer(count), w.Write(batch), w.Flush())
+			return errors.Join(cmp.Or(in.trailer(count), rows.check()), w.Write(batch), w.Flush())
 		case len(key) > maxKey || bytes.Compare(key, last) <= 0: // badger would end the process
 			return fmt.Errorf("%w: export with a bad key in row %d", ErrCorrupt, count)
+		}
+		if err := rows.add(key, value); err != nil {
+			return err
 		}
 		last = key
 		if badger.KVToBuffer(&pb.KV{Key: key, Value: value, Version: index}, batch); batch.LenNoPadding() > batchBytes {

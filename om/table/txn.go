@@ -1,7 +1,6 @@
 package table
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -63,7 +62,7 @@ func (t *Txn) Index() uint64 { return t.index }
 
 // Term returns the raft term of the entry at Index.
 func (t *Txn) Term() uint64 {
-	p, _ := t.appliedRow() // Err returns the error
+	p, _ := t.appliedRow()
 	return p.term
 }
 
@@ -144,14 +143,14 @@ func (t *Txn) Commit(index, term uint64) error {
 	case index <= t.index:
 		return fmt.Errorf("commit at index %d, applied is %d", index, t.index)
 	}
-	if t.writeDecoded(); t.err != nil {
+	t.writeDecoded()
+	sum := t.sumAfterWrites()
+	if t.Fail(t.behind.wait()); t.err != nil {
+		clear(t.db.results) // it has rows of this commit
 		return t.err
 	}
-	if err := t.behind.wait(); err != nil {
-		return err
-	}
 	p := position{index, term}
-	t.writes[string(prefixApplied)] = applied(p)
+	t.writes[string(prefixApplied)], t.db.sum = encodeApplied(p, sum), sum
 	t.db.publish(t.buffer, p)
 	return nil
 }
@@ -322,15 +321,10 @@ func (b buffer) names(prefix string) (names []string) {
 	return names
 }
 
-func (t *Txn) appliedRow() (p position, err error) {
-	t.get(prefixApplied, func(v []byte) error {
-		if len(v) != 16 {
-			return errors.New("bad length")
-		}
-		p = position{binary.BigEndian.Uint64(v), binary.BigEndian.Uint64(v[8:])}
-		return nil
-	})
-	return p, t.err
+// appliedRow returns the position and the Sum at t's index. Both are zero in an empty database.
+func (t *Txn) appliedRow() (p position, sum Sum) {
+	t.get(prefixApplied, func(v []byte) (err error) { p, sum, err = decodeApplied(v); return err })
+	return p, sum
 }
 
 // Meta returns a small named row of package raftnode, such as raft's configuration, or nil.

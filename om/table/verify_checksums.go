@@ -52,12 +52,17 @@ func isSuspect(dir string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// clearSuspicion removes the mark of a failure, after Open has verified everything.
+// clearSuspicion compares the rows of a database that has failed with their Sum, and then removes the mark.
 func (db *DB) clearSuspicion() error {
-	if db.ro || db.unverified || db.Err() != nil {
+	if db.ro || !isSuspect(db.dir) {
 		return nil
 	}
-	return os.RemoveAll(filepath.Join(db.dir, suspectName))
+	t := db.View()
+	defer t.Discard()
+	if _, err := t.eachVerifiedRow(func(_, _ []byte) error { return nil }); err != nil {
+		return err
+	}
+	return os.Remove(filepath.Join(db.dir, suspectName))
 }
 
 // verifyTables verifies the tables in dir before badger opens it, unless that can be left for later. It ignores files

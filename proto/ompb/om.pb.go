@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148, 0}
 }
 
 type Request struct {
@@ -12106,10 +12106,11 @@ type GroupInfo struct {
 	Replaced   []string               `protobuf:"bytes,104,rep,name=replaced,proto3" json:"replaced,omitempty"`                        // directories with states that it could not use, each with the reason
 	// Highest log index that a leader has acknowledged, according to recent heartbeats of datanodes;
 	// 0: there were none.
-	Acknowledged  uint64 `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
-	Process       uint64 `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
-	FeatureLevel  uint32 `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
-	BootId        string `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
+	Acknowledged  uint64    `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	Process       uint64    `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
+	FeatureLevel  uint32    `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
+	BootId        string    `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
+	Sums          []*RowSum `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12284,6 +12285,82 @@ func (x *GroupInfo) GetBootId() string {
 	return ""
 }
 
+func (x *GroupInfo) GetSums() []*RowSum {
+	if x != nil {
+		return x.Sums
+	}
+	return nil
+}
+
+// RowSum is the number of an om's rows and the sum of their hashes, after the entry with this index and term.
+type RowSum struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Rows          uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
+	Hash          uint64                 `protobuf:"fixed64,4,opt,name=hash,proto3" json:"hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowSum) Reset() {
+	*x = RowSum{}
+	mi := &file_ompb_om_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowSum) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowSum) ProtoMessage() {}
+
+func (x *RowSum) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
+func (*RowSum) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+}
+
+func (x *RowSum) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RowSum) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *RowSum) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *RowSum) GetHash() uint64 {
+	if x != nil {
+		return x.Hash
+	}
+	return 0
+}
+
 // JoinGroup is sent by an om with an empty directory to the leader. The leader first removes an
 // existing member with this id, because it has lost its votes. The om becomes a learner, and a
 // voter when it has caught up.
@@ -12300,7 +12377,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12312,7 +12389,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12325,7 +12402,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -12376,7 +12453,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12388,7 +12465,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12401,7 +12478,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -12440,7 +12517,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12452,7 +12529,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12465,7 +12542,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 type RoleList struct {
@@ -12481,7 +12558,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12493,7 +12570,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12506,7 +12583,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -12558,7 +12635,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12647,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12660,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Role) GetId() string {
@@ -12655,7 +12732,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12667,7 +12744,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12680,7 +12757,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetBackup) GetId() string {
@@ -12765,7 +12842,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12777,7 +12854,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12790,7 +12867,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *BackupPart) GetId() string {
@@ -12835,7 +12912,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12847,7 +12924,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12860,7 +12937,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -12880,7 +12957,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12892,7 +12969,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12905,7 +12982,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -12925,7 +13002,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12937,7 +13014,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12950,7 +13027,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -12978,7 +13055,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12990,7 +13067,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13003,7 +13080,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -13037,7 +13114,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13049,7 +13126,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13062,7 +13139,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -13090,7 +13167,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13102,7 +13179,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13115,7 +13192,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -13138,7 +13215,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13150,7 +13227,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13163,7 +13240,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -13211,7 +13288,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13223,7 +13300,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13236,7 +13313,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -13262,7 +13339,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13274,7 +13351,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13287,7 +13364,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -13310,7 +13387,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13399,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13412,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -13373,7 +13450,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13385,7 +13462,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13398,7 +13475,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -13441,7 +13518,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13453,7 +13530,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13466,7 +13543,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -13500,7 +13577,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13512,7 +13589,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13525,7 +13602,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -13545,7 +13622,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13557,7 +13634,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13570,7 +13647,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -13590,7 +13667,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13602,7 +13679,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13615,7 +13692,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -13635,7 +13712,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13647,7 +13724,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13660,7 +13737,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -13682,7 +13759,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13694,7 +13771,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13707,7 +13784,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -13752,7 +13829,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13764,7 +13841,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13777,7 +13854,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -13824,7 +13901,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13836,7 +13913,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13849,7 +13926,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -13868,7 +13945,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13880,7 +13957,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13893,7 +13970,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -13913,7 +13990,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13925,7 +14002,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13938,7 +14015,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -13965,7 +14042,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13977,7 +14054,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13990,7 +14067,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -14019,7 +14096,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14031,7 +14108,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14044,7 +14121,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14133,7 +14210,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14145,7 +14222,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14158,7 +14235,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SetUser) GetName() string {
@@ -14219,7 +14296,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14231,7 +14308,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14244,7 +14321,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14266,7 +14343,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14278,7 +14355,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14291,7 +14368,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *FindUser) GetName() string {
@@ -14326,7 +14403,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14338,7 +14415,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14351,7 +14428,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14385,7 +14462,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14397,7 +14474,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14410,7 +14487,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -14440,7 +14517,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14452,7 +14529,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14465,7 +14542,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *GetSecret) GetName() string {
@@ -14518,7 +14595,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14530,7 +14607,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14543,7 +14620,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -14587,7 +14664,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14599,7 +14676,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14612,7 +14689,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *AccessKey) GetId() string {
@@ -14662,7 +14739,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14674,7 +14751,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14687,7 +14764,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -14716,7 +14793,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14728,7 +14805,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14741,7 +14818,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -14774,7 +14851,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14786,7 +14863,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14799,7 +14876,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -14856,7 +14933,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14868,7 +14945,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14881,7 +14958,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -14915,7 +14992,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14927,7 +15004,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14940,7 +15017,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -14986,7 +15063,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14998,7 +15075,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15011,7 +15088,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -15162,7 +15239,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15174,7 +15251,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15187,7 +15264,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -15244,7 +15321,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15256,7 +15333,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15269,7 +15346,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15295,7 +15372,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15307,7 +15384,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15320,7 +15397,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15348,7 +15425,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15360,7 +15437,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15373,7 +15450,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -15459,7 +15536,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15471,7 +15548,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15484,7 +15561,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -15593,7 +15670,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15605,7 +15682,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15618,7 +15695,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -15668,7 +15745,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15680,7 +15757,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15693,7 +15770,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -15736,7 +15813,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15748,7 +15825,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15761,7 +15838,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Accident) GetUser() string {
@@ -15861,7 +15938,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15873,7 +15950,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15886,7 +15963,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -15987,7 +16064,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15999,7 +16076,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16012,7 +16089,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -16068,7 +16145,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16080,7 +16157,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16093,7 +16170,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -16125,7 +16202,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16137,7 +16214,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16150,7 +16227,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -16219,7 +16296,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16231,7 +16308,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16244,7 +16321,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16319,7 +16396,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16331,7 +16408,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16344,7 +16421,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -16390,7 +16467,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16402,7 +16479,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16415,7 +16492,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -16457,7 +16534,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16469,7 +16546,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16482,7 +16559,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -16544,7 +16621,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16556,7 +16633,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16569,7 +16646,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -16644,7 +16721,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16656,7 +16733,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16669,7 +16746,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -16721,7 +16798,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16733,7 +16810,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16746,7 +16823,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -16780,7 +16857,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16792,7 +16869,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16805,7 +16882,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -16857,7 +16934,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16869,7 +16946,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16882,7 +16959,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -16926,7 +17003,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16938,7 +17015,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16951,7 +17028,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -16995,7 +17072,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17007,7 +17084,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17020,7 +17097,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -17065,7 +17142,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17077,7 +17154,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17090,7 +17167,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -17130,7 +17207,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17142,7 +17219,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17155,7 +17232,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -17183,7 +17260,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17195,7 +17272,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17208,7 +17285,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17294,7 +17371,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17306,7 +17383,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17319,7 +17396,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -17353,7 +17430,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17365,7 +17442,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17378,7 +17455,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -17440,7 +17517,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17452,7 +17529,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17465,7 +17542,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -17493,7 +17570,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17505,7 +17582,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17518,7 +17595,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -17554,7 +17631,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17566,7 +17643,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17579,7 +17656,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -17635,7 +17712,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17647,7 +17724,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17660,7 +17737,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -17690,7 +17767,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17702,7 +17779,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17715,7 +17792,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -17765,7 +17842,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17777,7 +17854,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17790,7 +17867,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -17826,7 +17903,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17838,7 +17915,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17851,7 +17928,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -17920,7 +17997,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17932,7 +18009,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17945,7 +18022,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -17966,7 +18043,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17978,7 +18055,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17991,7 +18068,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -18023,7 +18100,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18035,7 +18112,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18048,7 +18125,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -18122,7 +18199,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18134,7 +18211,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18147,7 +18224,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -18346,7 +18423,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18358,7 +18435,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18371,7 +18448,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *Removal) GetKey() string {
@@ -18460,7 +18537,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18472,7 +18549,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18485,7 +18562,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -18547,7 +18624,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18559,7 +18636,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19772,7 +19849,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
 	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\"\n" +
 	"\n" +
-	"\bGetGroup\"\xc8\x04\n" +
+	"\bGetGroup\"\xef\x04\n" +
 	"\tGroupInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -19796,7 +19873,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\facknowledged\x18n \x01(\x04R\facknowledged\x12\x19\n" +
 	"\aprocess\x18\xb4\x01 \x01(\x04R\aprocess\x12$\n" +
 	"\rfeature_level\x18\xbe\x01 \x01(\rR\ffeatureLevel\x12\x18\n" +
-	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootIdJ\x06\b\x83\x01\x10\x84\x01J\x06\b\x84\x01\x10\x85\x01\"\xa5\x01\n" +
+	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12%\n" +
+	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sumsJ\x06\b\x83\x01\x10\x84\x01J\x06\b\x84\x01\x10\x85\x01\"Z\n" +
+	"\x06RowSum\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
+	"\x04rows\x18\x03 \x01(\x04R\x04rows\x12\x12\n" +
+	"\x04hash\x18\x04 \x01(\x06R\x04hash\"\xa5\x01\n" +
 	"\tJoinGroup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x1f\n" +
@@ -20370,7 +20453,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 213)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -20489,126 +20572,127 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ReportProblems)(nil),            // 114: ozone.om.ReportProblems
 	(*GetGroup)(nil),                  // 115: ozone.om.GetGroup
 	(*GroupInfo)(nil),                 // 116: ozone.om.GroupInfo
-	(*JoinGroup)(nil),                 // 117: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 118: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 119: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 120: ozone.om.RoleList
-	(*Role)(nil),                      // 121: ozone.om.Role
-	(*GetBackup)(nil),                 // 122: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 123: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 124: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 125: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 126: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 127: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 128: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 129: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 130: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 131: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 132: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 133: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 134: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 135: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 136: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
-	(*SetTokenKeys)(nil),              // 139: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 140: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 141: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 142: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 143: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 144: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 145: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 146: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 147: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 148: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 149: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 150: ozone.om.ListUsers
-	(*UserList)(nil),                  // 151: ozone.om.UserList
-	(*GetSecret)(nil),                 // 152: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 153: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 154: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 155: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 156: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 157: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 158: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 159: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 160: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 161: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 162: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 163: ozone.om.ForgetEvents
-	(*At)(nil),                        // 164: ozone.om.At
-	(*HistoryInfo)(nil),               // 165: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 166: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 167: ozone.om.AccidentList
-	(*Accident)(nil),                  // 168: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 169: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 170: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 171: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 172: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 173: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 174: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 175: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 176: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 177: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 178: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 179: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 180: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 181: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 182: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 183: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 184: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 185: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 186: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 187: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 188: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 189: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 190: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 191: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 192: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 193: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 194: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 195: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 196: ozone.om.ExpireMoments
-	(*CopyFork)(nil),                  // 197: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 198: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 199: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 200: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 201: ozone.om.BeforeAppend
-	nil,                               // 202: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 203: ozone.om.ChangeTargets.Rules
-	nil,                               // 204: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 205: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 206: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 207: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 208: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 209: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 210: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 211: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 212: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 213: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 214: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 215: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 216: ozone.om.EncodingReport.BySchemeEntry
-	(*ListUnsent)(nil),                // 217: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 218: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 219: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 220: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 221: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 222: ozone.om.ExpectBackup
-	(*commonpb.Error)(nil),            // 223: ozone.common.Error
-	(*BackupState)(nil),               // 224: ozone.om.BackupState
-	(*JobLease)(nil),                  // 225: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 226: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 227: ozone.om.UnsentList
-	(*TargetAddress)(nil),             // 228: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 229: ozone.common.Block
-	(*commonpb.Node)(nil),             // 230: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 231: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 232: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 233: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 234: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 235: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 236: google.protobuf.FieldOptions
+	(*RowSum)(nil),                    // 117: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 118: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 119: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 120: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 121: ozone.om.RoleList
+	(*Role)(nil),                      // 122: ozone.om.Role
+	(*GetBackup)(nil),                 // 123: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 124: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 125: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 126: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 127: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 128: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 129: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 130: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 131: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 132: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 133: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 134: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 135: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 136: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 137: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 138: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 139: ozone.om.ForgetContainers
+	(*SetTokenKeys)(nil),              // 140: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 141: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 142: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 143: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 144: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 145: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 146: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 147: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 148: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 149: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 150: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 151: ozone.om.ListUsers
+	(*UserList)(nil),                  // 152: ozone.om.UserList
+	(*GetSecret)(nil),                 // 153: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 154: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 155: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 156: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 157: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 158: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 159: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 160: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 161: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 162: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 163: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 164: ozone.om.ForgetEvents
+	(*At)(nil),                        // 165: ozone.om.At
+	(*HistoryInfo)(nil),               // 166: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 167: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 168: ozone.om.AccidentList
+	(*Accident)(nil),                  // 169: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 170: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 171: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 172: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 173: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 174: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 175: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 176: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 177: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 178: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 179: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 180: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 181: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 182: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 183: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 184: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 185: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 186: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 187: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 188: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 189: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 190: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 191: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 192: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 193: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 194: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 195: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 196: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 197: ozone.om.ExpireMoments
+	(*CopyFork)(nil),                  // 198: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 199: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 200: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 201: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 202: ozone.om.BeforeAppend
+	nil,                               // 203: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 204: ozone.om.ChangeTargets.Rules
+	nil,                               // 205: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 206: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 207: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 208: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 209: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 210: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 211: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 212: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 213: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 214: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 215: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 216: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 217: ozone.om.EncodingReport.BySchemeEntry
+	(*ListUnsent)(nil),                // 218: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 219: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 220: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 221: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 222: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 223: ozone.om.ExpectBackup
+	(*commonpb.Error)(nil),            // 224: ozone.common.Error
+	(*BackupState)(nil),               // 225: ozone.om.BackupState
+	(*JobLease)(nil),                  // 226: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 227: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 228: ozone.om.UnsentList
+	(*TargetAddress)(nil),             // 229: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 230: ozone.common.Block
+	(*commonpb.Node)(nil),             // 231: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 232: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 233: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 234: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 235: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 236: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 237: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20623,8 +20707,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	35,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	32,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	33,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	217, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	218, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	218, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	219, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	49,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	50,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
@@ -20648,7 +20732,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	82,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
 	106, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
 	102, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	119, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	120, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
 	87,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
 	85,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
 	90,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
@@ -20656,65 +20740,65 @@ var file_ompb_om_proto_depIdxs = []int32{
 	86,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
 	96,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
 	115, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	117, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	118, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	147, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	148, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	149, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	150, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	152, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	156, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	155, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	127, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	129, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	130, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	131, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	132, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	142, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	143, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	144, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	161, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	163, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	133, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	135, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	136, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	137, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	138, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	134, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	139, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	118, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	119, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	148, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	149, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	150, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	151, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	153, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	157, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	156, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	128, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	130, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	131, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	132, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	133, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	143, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	144, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	145, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	162, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	164, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	134, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	136, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	137, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	138, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	139, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	135, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	140, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	21,  // 71: ozone.om.Request.count_usage:type_name -> ozone.om.CountUsage
 	24,  // 72: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	23,  // 73: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	125, // 74: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	126, // 74: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	108, // 75: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	114, // 76: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	219, // 77: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	220, // 77: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	111, // 78: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	124, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	145, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	122, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	220, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	221, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	222, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	169, // 85: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	166, // 86: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	174, // 87: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	176, // 88: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	178, // 89: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	179, // 90: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	180, // 91: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	181, // 92: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	182, // 93: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	183, // 94: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	184, // 95: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	188, // 96: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	191, // 97: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	194, // 98: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	195, // 99: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	196, // 100: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	197, // 101: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	125, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	146, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	123, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	221, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	222, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	223, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	170, // 85: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	167, // 86: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	175, // 87: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	177, // 88: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	179, // 89: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	180, // 90: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	181, // 91: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	182, // 92: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	183, // 93: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	184, // 94: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	185, // 95: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	189, // 96: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	192, // 97: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	195, // 98: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	196, // 99: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	197, // 100: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	198, // 101: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 102: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	223, // 103: ozone.om.Response.error:type_name -> ozone.common.Error
+	224, // 103: ozone.om.Response.error:type_name -> ozone.common.Error
 	12,  // 104: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
 	13,  // 105: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
 	19,  // 106: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
@@ -20731,32 +20815,32 @@ var file_ompb_om_proto_depIdxs = []int32{
 	78,  // 117: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
 	107, // 118: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
 	103, // 119: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 120: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	146, // 121: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	151, // 122: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 123: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	121, // 120: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	147, // 121: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	152, // 122: ozone.om.Response.users:type_name -> ozone.om.UserList
+	129, // 123: ozone.om.Response.ids:type_name -> ozone.om.IDRange
 	83,  // 124: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
 	88,  // 125: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
 	93,  // 126: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
 	116, // 127: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 128: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	224, // 129: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	162, // 130: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	124, // 128: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	225, // 129: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	163, // 130: ozone.om.Response.events:type_name -> ozone.om.EventPage
 	97,  // 131: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	157, // 132: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	158, // 132: ozone.om.Response.iam:type_name -> ozone.om.IAMState
 	20,  // 133: ozone.om.Response.usage:type_name -> ozone.om.Usage
 	109, // 134: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	225, // 135: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	226, // 136: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	227, // 137: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 138: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	170, // 139: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	167, // 140: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	175, // 141: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	177, // 142: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	186, // 143: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	185, // 144: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	189, // 145: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	226, // 135: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	227, // 136: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	228, // 137: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	127, // 138: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	171, // 139: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	168, // 140: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	176, // 141: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	178, // 142: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	187, // 143: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	186, // 144: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	190, // 145: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
 	20,  // 146: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
 	12,  // 147: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
 	28,  // 148: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
@@ -20767,10 +20851,10 @@ var file_ompb_om_proto_depIdxs = []int32{
 	26,  // 153: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
 	28,  // 154: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
 	27,  // 155: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	202, // 156: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	203, // 156: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
 	20,  // 157: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	165, // 158: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	193, // 159: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	166, // 158: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	194, // 159: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
 	14,  // 160: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
 	22,  // 161: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
 	22,  // 162: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
@@ -20782,25 +20866,25 @@ var file_ompb_om_proto_depIdxs = []int32{
 	27,  // 168: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
 	34,  // 169: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
 	31,  // 170: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	187, // 171: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	188, // 171: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 172: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	228, // 173: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	203, // 174: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	229, // 173: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	204, // 174: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
 	14,  // 175: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	204, // 176: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	205, // 176: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
 	14,  // 177: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
 	37,  // 178: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	205, // 179: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	206, // 179: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
 	39,  // 180: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
 	19,  // 181: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	206, // 182: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	207, // 183: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	208, // 184: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	207, // 182: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	208, // 183: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	209, // 184: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
 	42,  // 185: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	201, // 186: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	202, // 186: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
 	41,  // 187: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
 	42,  // 188: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	229, // 189: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	230, // 189: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
 	43,  // 190: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
 	28,  // 191: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
 	46,  // 192: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
@@ -20809,20 +20893,20 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 195: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
 	41,  // 196: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
 	42,  // 197: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	229, // 198: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	230, // 198: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
 	48,  // 199: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
 	28,  // 200: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
 	46,  // 201: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
 	47,  // 202: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
 	14,  // 203: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	164, // 204: ozone.om.GetKey.at:type_name -> ozone.om.At
+	165, // 204: ozone.om.GetKey.at:type_name -> ozone.om.At
 	44,  // 205: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
 	19,  // 206: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	209, // 207: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	230, // 208: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	231, // 209: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	210, // 207: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	231, // 208: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	232, // 209: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
 	14,  // 210: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 211: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	165, // 211: ozone.om.ListKeys.at:type_name -> ozone.om.At
 	44,  // 212: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
 	14,  // 213: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
 	44,  // 214: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
@@ -20830,7 +20914,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	58,  // 216: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
 	48,  // 217: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
 	60,  // 218: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	223, // 219: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	224, // 219: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
 	14,  // 220: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
 	48,  // 221: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 222: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
@@ -20840,12 +20924,12 @@ var file_ompb_om_proto_depIdxs = []int32{
 	46,  // 226: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
 	47,  // 227: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
 	42,  // 228: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	164, // 229: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	165, // 229: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
 	14,  // 230: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
 	48,  // 231: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
 	48,  // 232: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 233: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	210, // 234: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	211, // 234: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
 	14,  // 235: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
 	28,  // 236: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
 	14,  // 237: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
@@ -20864,9 +20948,9 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 250: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 251: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
 	42,  // 252: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	229, // 253: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	230, // 253: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
 	42,  // 254: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	229, // 255: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	230, // 255: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
 	14,  // 256: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
 	70,  // 257: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
 	67,  // 258: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
@@ -20879,25 +20963,25 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 265: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
 	67,  // 266: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
 	79,  // 267: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	232, // 268: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	230, // 269: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	231, // 270: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	232, // 271: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	232, // 272: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	229, // 273: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	233, // 274: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	233, // 268: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	231, // 269: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	232, // 270: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	233, // 271: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	233, // 272: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	230, // 273: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	234, // 274: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
 	84,  // 275: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	231, // 276: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	233, // 277: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	232, // 276: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	234, // 277: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
 	83,  // 278: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
 	89,  // 279: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	230, // 280: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	231, // 280: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
 	91,  // 281: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	211, // 282: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	212, // 282: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
 	100, // 283: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	212, // 284: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	213, // 285: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	214, // 286: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	213, // 284: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	214, // 285: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	215, // 286: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
 	100, // 287: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
 	92,  // 288: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
 	94,  // 289: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
@@ -20905,93 +20989,94 @@ var file_ompb_om_proto_depIdxs = []int32{
 	95,  // 291: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
 	95,  // 292: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
 	95,  // 293: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	215, // 294: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	216, // 295: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	216, // 294: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	217, // 295: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
 	98,  // 296: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	232, // 297: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	233, // 297: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
 	1,   // 298: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
 	100, // 299: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
 	83,  // 300: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	230, // 301: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	231, // 301: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
 	105, // 302: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
 	104, // 303: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
 	113, // 304: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
 	112, // 305: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
 	94,  // 306: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	234, // 307: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	235, // 307: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
 	110, // 308: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
 	2,   // 309: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
 	113, // 310: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 311: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	3,   // 312: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 313: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	231, // 314: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	233, // 315: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	230, // 316: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	231, // 317: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 318: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	232, // 319: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 320: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 321: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 322: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 323: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 324: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 325: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 326: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	41,  // 327: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 328: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 329: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 330: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 331: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 332: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 333: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 334: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 335: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 336: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 337: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 338: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 339: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	171, // 340: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	173, // 341: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	44,  // 342: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	223, // 343: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 344: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 345: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	223, // 346: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 347: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 348: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 349: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 350: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 351: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 352: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 353: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 354: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 355: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 356: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 357: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 358: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	44,  // 359: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	44,  // 360: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 361: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 362: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 363: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 364: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 365: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 366: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 367: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 368: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	235, // 369: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	52,  // 370: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	99,  // 371: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	95,  // 372: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	236, // 373: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	236, // 374: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 375: ozone.om.operation:type_name -> ozone.om.Operation
-	376, // [376:376] is the sub-list for method output_type
-	376, // [376:376] is the sub-list for method input_type
-	375, // [375:376] is the sub-list for extension type_name
-	373, // [373:375] is the sub-list for extension extendee
-	0,   // [0:373] is the sub-list for field type_name
+	122, // 311: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	117, // 312: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	3,   // 313: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	122, // 314: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	232, // 315: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	234, // 316: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	231, // 317: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	232, // 318: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	141, // 319: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	233, // 320: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	142, // 321: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	147, // 322: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 323: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	155, // 324: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	154, // 325: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	154, // 326: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	160, // 327: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	41,  // 328: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 329: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	161, // 330: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	188, // 331: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 332: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	168, // 333: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	169, // 334: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 335: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	165, // 336: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	165, // 337: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	173, // 338: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	172, // 339: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	172, // 340: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	172, // 341: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	174, // 342: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	44,  // 343: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	224, // 344: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 345: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 346: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	224, // 347: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 348: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 349: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 350: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 351: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 352: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 353: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 354: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 355: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 356: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 357: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 358: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 359: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	44,  // 360: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	44,  // 361: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 362: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 363: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 364: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 365: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 366: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 367: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 368: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 369: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	236, // 370: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	52,  // 371: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	99,  // 372: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	95,  // 373: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	237, // 374: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	237, // 375: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 376: ozone.om.operation:type_name -> ozone.om.Operation
+	377, // [377:377] is the sub-list for method output_type
+	377, // [377:377] is the sub-list for method input_type
+	376, // [376:377] is the sub-list for extension type_name
+	374, // [374:376] is the sub-list for extension extendee
+	0,   // [0:374] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21188,20 +21273,20 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[68].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[79].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[87].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[142].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[159].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[143].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[160].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[194].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[195].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   212,
+			NumMessages:   213,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -1,4 +1,4 @@
-// Package tabletest helps tests to compare the tables of oms.
+// Package tabletest helps tests to compare and to damage the tables of oms.
 package tabletest
 
 import (

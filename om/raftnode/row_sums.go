@@ -1,0 +1,50 @@
+package raftnode
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Oms can compare the sums of their rows only at the same entry. In an idle group, that is the last one. In a busy
+// group, each om also ends a transaction at every sumInterval-th entry, and keeps the last keptSums of these sums.
+const (
+	sumInterval = 256
+	keptSums    = 4
+)
+
+// recentSums are the sums at the last multiples of sumInterval.
+type recentSums struct {
+	mu   sync.Mutex
+	list []*ompb.RowSum
+}
+
+func rowSum(tx *table.Txn) *ompb.RowSum {
+	sum := tx.StateSum()
+	return &ompb.RowSum{Index: tx.Index(), Term: tx.Term(), Rows: sum.Rows, Hash: sum.Hash}
+}
+
+// note adds the current sum of a table.
+func (r *recentSums) note(db *table.DB) {
+	tx := db.View()
+	defer tx.Discard()
+	if sum := rowSum(tx); tx.Err() == nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.list = append(r.list[max(len(r.list)+1-keptSums, 0):], sum)
+	}
+}
+
+// RowSums returns the sums of this node's rows at some recent entries, the last of them the applied one.
+func (n *Node) RowSums() ([]*ompb.RowSum, error) {
+	n.fsm.sums.mu.Lock()
+	sums := slices.Clone(n.fsm.sums.list)
+	n.fsm.sums.mu.Unlock()
+	current, err := Read(n, rowSum)
+	if err != nil {
+		return nil, err
+	}
+	return append(sums, current), nil
+}
