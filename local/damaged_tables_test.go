@@ -106,3 +106,25 @@ func getNeedle(ctx context.Context, c *Cluster) error {
 	}
 	return nil
 }
+
+// TestDamagedTablesAreBuiltAgain: on several disks, a table is damaged while om runs. Every answer is right or 503, and
+// the store heals by itself.
+func TestDamagedTablesAreBuiltAgain(t *testing.T) {
+	m := newMachine(t, 3, nil)
+	do(t, "PUT", m.Endpoint()+"/bucket/needle", []byte("found"))
+	m.restart(func() {})
+	damaged := m.tables()
+	rot(t, filepath.Join(damaged, "table"), "eedle")
+	eventually(t, "the object can be read again", func() bool {
+		resp, err := http.Get(m.Endpoint() + "/bucket/needle")
+		m.must(err)
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusServiceUnavailable {
+			t.Fatalf("the damaged object gets %s", resp.Status)
+		}
+		return resp.StatusCode == http.StatusOK
+	})
+	if m.check(); m.tables() == damaged {
+		t.Error("om goes on with the damaged tables")
+	}
+}
