@@ -103,8 +103,7 @@ func (s *Server) watchDisks(ctx context.Context) {
 	for now := range ticks.Every(ctx, min(hangCheckTick, s.cfg.DiskCheck.Timeout/4+1)) {
 		s.set.IsolateHanging(now)
 		if err := s.enoughDisks(); err != nil {
-			s.fail(err)
-			return
+			s.fail(err) // the loop goes on, because a disk that is still read may begin to hang
 		}
 	}
 }

@@ -162,6 +162,7 @@ func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
 	}
 	for _, n := range nodes {
 		_, runs := s.c.nodes.byID.Load(n.ID)
+		runs = runs && !onlyReads(n)
 		if runs || slices.ContainsFunc(members, func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) }) {
 			continue
 		}

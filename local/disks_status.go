@@ -143,7 +143,11 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 	add(now.Damaged, ompb.Problem_ERROR, "The copies of the metadata are incomplete",
 		"A file of the journal is deleted or damaged on all disks. It is being written again from om's tables.",
 		"Do not stop the server: it may not start again. If this lasts, the log of the server says why.")
-	add(len(lost) > 0, ompb.Problem_WARNING, english.Plural(len(lost), "disk", "")+" lost",
+	add(len(lost) > now.Bearable, ompb.Problem_ERROR, english.Plural(len(lost), "disk", "")+" lost",
+		"That is more than the store is laid out for, so these disks may have the only copies of some objects.",
+		"Keep these disks, and do not erase them. Mount them again, if necessary after a repair of the file system. "+
+			`Those that are read-only are still read: "ozone admin disk replace OLD NEW" saves their data.`, lost...)
+	add(len(lost) > 0 && len(lost) <= now.Bearable, ompb.Problem_WARNING, english.Plural(len(lost), "disk", "")+" lost",
 		"The store uses the other disks, and fewer of them may fail.",
 		`Mount the disk again, or an empty one in its place: it is used within seconds. "ozone admin disk replace OLD `+
 			`NEW" uses another folder, and "ozone admin disk remove OLD" goes on with fewer disks.`, lost...)

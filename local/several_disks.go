@@ -43,6 +43,7 @@ type diskStore struct {
 type diskServers struct {
 	disk            *disks.Disk
 	stop            context.CancelFunc
+	lose            context.CancelFunc // stops them too, unless the disk is read-only
 	started, closed chan struct{}
 	nodes           []string // their ids, once started is closed; nil if they could not start
 }
@@ -150,6 +151,7 @@ func (s *diskStore) watch(ctx context.Context) {
 		nodes, err := s.c.client.ListNodes(round)
 		if err == nil && s.recordNodes(ctx) == nil {
 			s.retireNodes(round, nodes)
+			s.releaseReadOnly(nodes)
 			s.removeEmptied(ctx, nodes)
 			_ = s.welcomeBack(ctx) // last, because it outdates nodes; the next round tries again
 		}
@@ -163,7 +165,7 @@ func (s *diskStore) watch(ctx context.Context) {
 func (s *diskStore) startDatanodes() {
 	for path, r := range s.running {
 		if r.disk.Ended() != nil {
-			r.stop()
+			r.lose()
 		}
 		if isClosed(r.closed) {
 			delete(s.running, path)
@@ -179,14 +181,16 @@ func (s *diskStore) startDatanodes() {
 			s.numbers = append(s.numbers, d.Path)
 		}
 		ctx, stop := context.WithCancel(context.Background())
-		r := &diskServers{disk: d, stop: stop, started: make(chan struct{}), closed: make(chan struct{})}
+		working, lose := context.WithCancel(ctx)
+		r := &diskServers{disk: d, stop: stop, lose: lose, started: make(chan struct{}), closed: make(chan struct{})}
 		s.running[d.Path] = r
-		go s.runDatanodes(ctx, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
+		go s.runDatanodes(ctx, working, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
 	}
 }
 
-// runDatanodes runs the datanodes of a disk until ctx ends. If one fails, so does the disk.
-func (s *diskStore) runDatanodes(ctx context.Context, r *diskServers, name string) {
+// runDatanodes runs the datanodes of a disk until working ends, or on a read-only disk until ctx ends. If one fails, so
+// does the disk.
+func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, name string) {
 	defer close(r.closed)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -204,8 +208,9 @@ func (s *diskStore) runDatanodes(ctx context.Context, r *diskServers, name strin
 			select {
 			case err := <-d.Failed():
 				r.disk.Fail(err)
-			case <-ctx.Done():
+			case <-working.Done():
 			}
+			s.serveReads(ctx, r.disk, d)
 			if err := s.c.closeDatanode(d); err != nil && r.disk.Ended() == nil {
 				s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not close the datanode")
 			}

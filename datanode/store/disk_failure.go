@@ -71,6 +71,13 @@ func (s *Set) NoteError(err error) {
 	_ = s.disks[0].noteReadError(err) // the request is for all disks
 }
 
+// IsolateAll takes all disks out of use for writes, because the caller has seen them fail. They can still be read.
+func (s *Set) IsolateAll(why error) {
+	for _, d := range s.disks {
+		d.isolate(why, false)
+	}
+}
+
 // FailedDisks counts the isolated disks and all disks.
 func (s *Set) FailedDisks() (failed, total int) {
 	for _, d := range s.disks {

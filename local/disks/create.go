@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -65,7 +66,10 @@ func checkInitialDisks(disks []*Disk) error {
 		if err == nil {
 			err = cmp.Or(d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
 		}
-		if err != nil {
+		if errors.Is(err, syscall.EROFS) {
+			return ozerr.New(ozerr.Unavailable, "%s is read-only, and a store starts only on disks that it can write "+
+				"to. Nothing was changed. Repair the file systems, or copy the folders to other disks", d.Path)
+		} else if err != nil {
 			return ozerr.New(ozerr.Unavailable, "a new store needs all its disks, but %s cannot be used: %v",
 				d.Path, err)
 		}

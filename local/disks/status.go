@@ -15,6 +15,8 @@ type Status struct {
 	Stuck   error // why nothing can be written, nil if it can
 	Cramped bool  // the journal lacks a copy because no disk has room for it
 	Damaged bool  // no copy has all of the journal; om is asked for a new base with its next entry
+	// Bearable is the number of disks whose loss the store is laid out for.
+	Bearable int
 	// The journal lacks copies although enough disks work, usually because they are being made.
 	FewCopies bool
 	// Unnamed has the paths of the members that Options.Paths lack and that checkNoneAdded may miss, if the other
@@ -39,7 +41,7 @@ func (s *Set) Status() Status {
 	st.Damaged = s.damagedAt.Load() > 0
 	inUse := s.InUse()
 	copies := wantedCopies(len(now.Members), s.o.Parity)
-	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
+	st.FewCopies, st.Bearable = len(now.Journal) < min(len(inUse), copies), copies-1
 	for _, m := range now.Members {
 		if m.Added && m.Path != m.Mount && filepath.Dir(m.Path) != m.Mount {
 			st.Unnamed = append(st.Unnamed, m.Path)
