@@ -140,8 +140,8 @@ module {{.GoMod}}{{end}}{{end}}`
 func filesForThePatch(t *testing.T, modules string) (files []string) {
 	t.Helper()
 	add := func(root, suffix string) {
-		check(t, filepath.WalkDir(root, func(path string, _ os.DirEntry, err error) error {
-			if strings.HasSuffix(path, suffix) {
+		check(t, filepath.WalkDir(root, func(path string, entry os.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() && strings.HasSuffix(path, suffix) { // Docker refuses a file that comes twice
 				files = append(files, path)
 			}
 			return err
@@ -155,7 +155,9 @@ func filesForThePatch(t *testing.T, modules string) (files []string) {
 	for line := range strings.Lines(string(sums)) {
 		fields := strings.Fields(line)
 		found, _ := filepath.Glob(modules + "/" + fields[0] + "@" + fields[1]) // the pattern is valid
-		files = append(files, found...)
+		for _, module := range found {
+			add(module, "")
+		}
 	}
 	return files
 }
