@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -34,9 +33,22 @@ type queue struct {
 	workers sync.WaitGroup
 	slots   chan struct{}
 	mu      sync.Mutex
-	byKey   map[string][]client.Unsent // a key is in it while it has a goroutine
+	byKey   map[string]*keyChanges // a key is in it while it has a goroutine
 	results []client.Unsent
 	done    []*cursor // where each result came from
+}
+
+// keyChanges are the changes of one key that wait for their turn.
+type keyChanges struct {
+	turns     []string // the ids of the versions, in the order of their first changes
+	byVersion map[string][]client.Unsent
+}
+
+func (k *keyChanges) add(row client.Unsent) {
+	if k.byVersion[row.VersionID] == nil {
+		k.turns = append(k.turns, row.VersionID)
+	}
+	k.byVersion[row.VersionID] = append(k.byVersion[row.VersionID], row)
 }
 
 // cursor is how far the waiting or the failed changes have been fetched.
@@ -50,7 +62,7 @@ var errTargetChanged = errors.New("the target has changed")
 
 // run works until ctx ends, or the target changes.
 func (q *queue) run(ctx context.Context) error {
-	q.lease, q.slots, q.byKey = ctx, make(chan struct{}, maxRequests), map[string][]client.Unsent{}
+	q.lease, q.slots, q.byKey = ctx, make(chan struct{}, maxRequests), map[string]*keyChanges{}
 	defer q.disconnect()
 	defer q.workers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -129,9 +141,10 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	for _, row := range rows {
 		from.after, from.held = row.Position, from.held+1
 		if _, started := q.byKey[row.Key]; !started {
+			q.byKey[row.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
 			q.workers.Go(func() { q.sendKey(ctx, row.Key) })
 		}
-		q.byKey[row.Key] = append(q.byKey[row.Key], row)
+		q.byKey[row.Key].add(row)
 	}
 	return len(rows), nil
 }
@@ -157,13 +170,10 @@ func (q *queue) sendKey(ctx context.Context, key string) {
 func (q *queue) take(key string) (rows []client.Unsent) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	id := q.byKey[key][0].VersionID
-	q.byKey[key] = slices.DeleteFunc(q.byKey[key], func(row client.Unsent) bool {
-		if row.VersionID == id {
-			rows = append(rows, row)
-		}
-		return row.VersionID == id
-	})
+	k := q.byKey[key]
+	id := k.turns[0]
+	rows, k.turns = k.byVersion[id], k.turns[1:]
+	delete(k.byVersion, id)
 	return rows
 }
 
@@ -193,7 +203,7 @@ func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) 
 		row.Error = describe(err)
 		q.results, q.done = append(q.results, row), append(q.done, from)
 	}
-	if more = len(q.byKey[rows[0].Key]) > 0; !more {
+	if more = len(q.byKey[rows[0].Key].turns) > 0; !more {
 		delete(q.byKey, rows[0].Key)
 	}
 	return more
