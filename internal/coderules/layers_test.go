@@ -64,6 +64,7 @@ var optionalParts = map[string][]string{
 	"s3g/migrate":     {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cli/s3/import"},
 	"s3g/website":     {"s3g/optional.go", "s3g/routes.go"},
 	"s3g/replication": {"s3g/optional.go", "cli/s3/replicate"},
+	"s3g/s3client":    nil,
 	"s3g/veeam":       {"s3g/optional.go"},
 	"s3g/accesslog":   {"s3g/optional.go"},
 }

@@ -1,127 +1,120 @@
+// Only a new write here replaces what a client may have written at the target. Anything else compares the two first.
+// In this file, remote is what the target has with the key and the id of the version.
+
 package replication
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/xml"
-	"errors"
 	"io"
 	"maps"
 	"net/http"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// Only a new write here replaces what a client may have written at the target. Anything else compares the two first.
-// In this file, there are the headers of the object at the target.
-
 const errNewer = refusal("the target has a newer object: delete it there, or write this one again")
 
-// newerThere reports whether the object at the target may have been written after this version.
-func (v *version) newerThere(there http.Header) bool {
-	date, err := http.ParseTime(there.Get("Last-Modified"))
-	return err != nil || !date.Before(v.Modified.Truncate(time.Second))
+// mayBeNewer reports whether the object at the target may have been written after this version.
+func (v *version) mayBeNewer(remote s3client.Version) bool {
+	return remote.Date.IsZero() || !remote.Date.Before(v.stored.Modified.Truncate(time.Second))
 }
 
-// isCopy reports whether the headers show that the target has the content.
-func (v *version) isCopy(there http.Header) bool {
+// isCopy reports whether the target has the content.
+func (v *version) isCopy(remote s3client.Version) bool {
 	// An id stands for the content, whose ETag a store may change when it encrypts it.
-	hasID := v.id != "" && v.id != "null"
-	return (there.Get("Etag") == request.Quote(v.ETag) || (hasID && there.Get(request.SSEHeader) != "")) &&
-		v.sameForm(there) && (hasID || v.sameMetadata(there))
+	return (v.SameContent(remote) || (v.HasID() && remote.Encrypted())) && v.sameForm(remote) &&
+		(v.HasID() || v.sameMetadata(remote))
 }
 
 // sameForm reports whether the object at the target has the size of the version, and is encrypted if that is.
-func (v *version) sameForm(there http.Header) bool {
-	return there.Get("Content-Length") == strconv.FormatInt(v.Size, 10) &&
-		(v.Encryption == nil || there.Get(request.SSEHeader) != "")
+func (v *version) sameForm(remote s3client.Version) bool {
+	return !remote.Marker && remote.Size == v.Size && (v.stored.Encryption == nil || remote.Encrypted())
 }
 
-// sameMetadata reports whether the object at the target has the metadata of the version, and no other.
-func (v *version) sameMetadata(there http.Header) bool {
-	own := v.metadataHeader()
-	for _, h := range []http.Header{own, there} {
-		for name := range h {
-			compared := strings.HasPrefix(name, "X-Amz-Meta-") || name == "Cache-Control" || own[name] != nil ||
-				(strings.HasPrefix(name, "Content-") && name != "Content-Length" && name != "Content-Security-Policy")
-			dropped := name == "X-Amz-Website-Redirect-Location" && there[name] == nil // MinIO does not keep it
-			if compared && !dropped && own.Get(name) != there.Get(name) {
-				return false
-			}
-		}
-	}
-	return true
+// sameMetadata reports whether the object at the target has the metadata of the version, and no other. The target
+// chooses its own kind of encryption and may keep no checksums, and MinIO does not keep redirections.
+func (v *version) sameMetadata(remote s3client.Version) bool {
+	return !slices.ContainsFunc(v.FixedDifferences(remote), func(name string) bool {
+		dropped := name == "x-amz-website-redirect-location" && remote.Fixed.Get(name) == ""
+		return !dropped && name != "checksum" && !strings.EqualFold(name, s3client.EncryptionHeader)
+	})
 }
 
 // compareContent returns errNewer unless the object at the target is a copy that only has another ETag, as it may if
 // it is encrypted or has other parts. To find that out, it reads both.
-func (v *version) compareContent(ctx context.Context, there http.Header) error {
-	if !v.sameForm(there) || !v.sameMetadata(there) {
+func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
+	if !v.sameForm(remote) || !v.sameMetadata(remote) {
 		return errNewer
 	} else if v.Size == 0 {
 		return nil
 	}
-	release, err := v.reserveBuffers(ctx, v.Size)
-	if err != nil {
-		return err
-	}
-	defer release()
-	own, err := v.Service.Encryption.Read(ctx, v.Object, nil, 0, v.Size)
-	if err != nil {
-		return err
-	}
 	ours, theirs := sha256.New(), sha256.New()
-	_, err = io.Copy(ours, own)
-	if err := errors.Join(err, own.Close()); err != nil {
+	err := v.read(ctx, 0, v.Size, func(content io.Reader) error {
+		_, err := io.Copy(ours, content)
 		return err
-	}
-	other, err := v.get(ctx, "")
+	})
 	if err != nil {
 		return err
 	}
-	defer other.Close()
-	if _, err = io.Copy(theirs, other); err == nil && !bytes.Equal(ours.Sum(nil), theirs.Sum(nil)) {
+	r := v.Request(http.MethodGet, "")
+	r.Header.Set("Accept-Encoding", "identity")
+	resp, err := v.remote.Do(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if _, err = io.Copy(theirs, resp.Body); err == nil && !bytes.Equal(ours.Sum(nil), theirs.Sum(nil)) {
 		return errNewer
 	}
 	return err
 }
 
-// compareTags fails unless the copy has the tags of the version. Tags have no date that would tell the newer ones.
-func (v *version) compareTags(ctx context.Context) error {
-	doc, err := v.get(ctx, "tagging")
-	if err != nil {
-		return err
+// sendAttributes sends what can change of a version that the target has: its tags and its locks.
+func (v *version) sendAttributes(ctx context.Context, remote s3client.Version) error {
+	return cmp.Or(v.sendTags(ctx, remote), v.sendRetention(ctx, remote.Retention),
+		v.sendLegalHold(ctx, remote.LegalHold))
+}
+
+// sendTags replaces the tags. A scan only fails if they differ, because tags have no date that tells the newer ones.
+func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
+	if len(v.Tags) == 0 && !remote.Tagged {
+		return nil
+	} else if !v.scanned {
+		return v.remote.SetTags(ctx, remote, v.Tags)
 	}
-	defer doc.Close()
-	var tagging struct {
-		Set []tag `xml:"TagSet>Tag"`
-	}
-	err = xml.NewDecoder(io.LimitReader(doc, maxDocument)).Decode(&tagging)
-	tags := map[string]string{}
-	for _, t := range tagging.Set {
-		tags[t.Key] = t.Value
-	}
-	if err == nil && !maps.Equal(tags, v.Meta.Tags) {
+	tags, err := v.remote.ReadTags(ctx, remote)
+	if err == nil && !maps.Equal(tags, v.Tags) {
 		return refusal("the target has other tags, which may be newer: set the right ones here")
 	}
 	return err
 }
 
-// get returns the content of the object at the target, or one of its documents.
-func (v *version) get(ctx context.Context, document string) (io.ReadCloser, error) {
-	r := s3client.Request{Method: http.MethodGet, Bucket: v.target.Load().Bucket, Key: v.key, Query: v.query(),
-		Header: notProxied()}
-	if r.Header.Set("Accept-Encoding", "identity"); document != "" {
-		r.Query.Set(document, "")
+// sendRetention never shortens a retention.
+func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) error {
+	own := v.Retention.At(time.Now())
+	stricter := own.Mode == "COMPLIANCE" && remote.Mode != own.Mode
+	if own.Mode == "" || (own.Until.Sub(remote.Until) < time.Second && !stricter) {
+		return nil
 	}
-	resp, err := v.remote.Do(ctx, r)
-	if err != nil {
-		return nil, err
+	if remote.Until.After(own.Until) {
+		own.Until = remote.Until
 	}
-	return resp.Body, nil
+	return v.remote.SetRetention(ctx, v.Version, own, stricter && remote.Mode == "GOVERNANCE")
+}
+
+// sendLegalHold replaces the legal hold. A scan only fails if the target has another one.
+func (v *version) sendLegalHold(ctx context.Context, remote string) error {
+	switch {
+	case v.LegalHold == remote, v.LegalHold == "", v.scanned && remote == "" && !v.Held():
+		return nil
+	case v.scanned && remote != "":
+		return refusal("the legal hold is " + remote + " at the target, which may be newer: set the right one here")
+	}
+	return v.remote.SetLegalHold(ctx, v.Version, v.LegalHold)
 }

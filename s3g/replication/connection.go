@@ -61,7 +61,9 @@ func (s *sender) follow(t *client.Target) (err error) {
 		return errTargetChanged
 	case s.remote == nil:
 		s.large = make(chan struct{}, maxLarge)
-		s.remote, err = connect(t.TargetAddress, s.Transport)
+		if s.remote, err = connect(t.TargetAddress, s.Transport); err == nil {
+			s.remote.Replicates, s.remote.Guard = true, s.lease.Err
+		}
 	}
 	s.target.Store(t)
 	return err
@@ -106,7 +108,7 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 	for pause := 250 * time.Millisecond; !s.answered.After(failed); pause = min(2*pause, longestPause) {
 		asked := time.Now()
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
-		_, err := s.request(limited, s3client.Request{Method: http.MethodHead})
+		_, err := s.remote.Send(limited, s3client.Request{Method: http.MethodHead, Bucket: s.target.Load().Bucket})
 		if cancel(); err == nil {
 			s.answered = asked
 			s.targetTrouble.set(nil)
@@ -121,15 +123,6 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 		}
 	}
 	return !s.missed.Before(began)
-}
-
-// request sends a request to the bucket of the target, unless the lease has ended.
-func (s *sender) request(ctx context.Context, r s3client.Request) (http.Header, error) {
-	if err := s.lease.Err(); err != nil {
-		return nil, err
-	}
-	r.Bucket = s.target.Load().Bucket
-	return s.remote.Send(ctx, r)
 }
 
 // reserveBuffers waits until n bytes of an object may be read.

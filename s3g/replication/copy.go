@@ -1,26 +1,17 @@
 package replication
 
 import (
-	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/hex"
-	"encoding/xml"
 	"errors"
 	"io"
-	"maps"
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/minio/minio-go/v7"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
-	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
@@ -33,45 +24,54 @@ const (
 
 const partsAtOnce = 4
 
-const errNotEncrypted = refusal("the target does not encrypt the object")
+// describeObject returns the content and the properties of an object as a target should have them.
+func describeObject(o client.Object) s3client.Version {
+	v := s3client.Version{ETag: o.ETag, Size: o.Size, Marker: o.DeleteMarker, Tags: o.Meta.Tags,
+		Fixed: http.Header{"Content-Type": {request.DefaultContentType}}}
+	for name, value := range o.Meta.Headers {
+		v.Fixed.Set(name, request.HeaderValue(value))
+	}
+	for name, value := range o.Meta.Metadata {
+		v.Fixed.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
+	}
+	if o.Encryption != nil { // with the target's own key
+		v.Fixed.Set(s3client.EncryptionHeader, o.Encryption.Algorithm)
+	}
+	if o.Retention != nil {
+		v.Retention = s3client.Retention{Mode: o.Retention.Mode, Until: o.Retention.Until}
+	}
+	if o.LegalHold {
+		v.LegalHold = "ON"
+	} else if o.LegalHoldOff {
+		v.LegalHold = "OFF"
+	}
+	return v
+}
 
 // copy sends the content of the version with everything else that it has, except for its ACL.
 func (v *version) copy(ctx context.Context) error {
-	if v.Encryption != nil && v.Encryption.Kind == sse.KindCustomer {
+	if v.stored.Encryption != nil && v.stored.Encryption.Kind == sse.KindCustomer {
 		return refusal("it is encrypted with a key of the client (SSE-C), which this store does not have")
 	}
-	h := v.datedHeader()
-	maps.Copy(h, v.metadataHeader())
-	if v.class != "" {
-		h.Set("X-Amz-Storage-Class", v.class)
+	parts := v.parts()
+	if v.Checksum = v.checksumFor(parts); len(parts) > 0 {
+		return v.copyParts(ctx, parts)
 	}
-	if v.Encryption != nil { // with the target's own key
-		h.Set(request.SSEHeader, v.Encryption.Algorithm)
-	}
-	if v.addAttributes(h); len(v.parts()) > 0 {
-		return v.copyParts(ctx, h)
-	}
-	return v.copyWhole(ctx, h)
-}
-
-// metadataHeader returns the metadata of the version, which cannot change.
-func (v *version) metadataHeader() http.Header {
-	h := http.Header{"Content-Type": {request.DefaultContentType}}
-	for name, value := range v.Meta.Headers {
-		h.Set(name, request.HeaderValue(value))
-	}
-	for name, value := range v.Meta.Metadata {
-		h.Set("X-Amz-Meta-"+name, request.HeaderValue(value))
-	}
-	return h
+	return v.read(ctx, 0, v.Size, func(content io.Reader) error {
+		body := s3client.Body{Reader: content, Size: v.Size}
+		if !v.stored.Imported { // the ETag of another store need not be an MD5
+			body.MD5 = v.md5(v.ETag)
+		}
+		return v.remote.Put(ctx, v.Version, body, nil)
+	})
 }
 
 // parts returns the parts in which the version is sent, none for a single PUT. If possible they are its own, so that
 // the copy gets the same ETag. Parts that were appended can be too small for that.
 func (v *version) parts() (parts []client.Part) {
-	small := func(p client.Part) bool { return p.Size < minPart }
-	if n := len(v.Parts); n > 0 && !slices.ContainsFunc(v.Parts[:n-1], small) {
-		return v.Parts
+	own, small := v.stored.Parts, func(p client.Part) bool { return p.Size < minPart }
+	if n := len(own); n > 0 && !slices.ContainsFunc(own[:n-1], small) {
+		return own
 	}
 	for left := v.Size; v.Size > maxPut && left > 0; left -= maxPut {
 		parts = append(parts, client.Part{Size: min(left, maxPut)})
@@ -79,73 +79,58 @@ func (v *version) parts() (parts []client.Part) {
 	return parts
 }
 
-func (v *version) copyWhole(ctx context.Context, h http.Header) error {
-	if !v.Imported { // the ETag of another store need not be an MD5
-		v.addMD5(h, v.ETag)
+// checksumFor returns the checksum that a copy in these parts keeps. Only targets with versions are known to take one.
+// For an upload, each part needs a checksum too, and MinIO refuses algorithms that it does not know.
+func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
+	for _, c := range v.stored.Checksums {
+		sum := s3client.Checksum{Algorithm: c.Algorithm, Value: c.Value, Composite: c.Type != request.FullObject}
+		usable := !sum.Composite
+		if len(parts) > 0 {
+			usable = slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, c.Algorithm) &&
+				!slices.ContainsFunc(parts, func(p client.Part) bool { return checksumOf(p, c.Algorithm).Value == "" })
+		}
+		if usable && v.ID != "" {
+			return sum
+		}
 	}
-	ofWhole := func(c client.Checksum) bool { return c.Type == request.FullObject }
-	if i := slices.IndexFunc(v.Checksums, ofWhole); i >= 0 && v.id != "" {
-		h.Set("X-Amz-Checksum-"+v.Checksums[i].Algorithm, v.Checksums[i].Value)
-	}
-	there, err := v.put(ctx, v.query(), h, 0, v.Size)
-	switch {
-	case err != nil:
-		return err
-	case v.Encryption != nil && there.Get(request.SSEHeader) == "":
-		plain := *v // with the id that the target has given it, because a delete marker would only hide it
-		plain.id = there.Get("X-Amz-Version-Id")
-		return errors.Join(errNotEncrypted, plain.remove(ctx))
-	case v.id != "" && v.id != cmp.Or(there.Get("X-Amz-Version-Id"), "null"):
-		return refusal("the target has not kept the id of the version")
-	}
-	return nil
+	return s3client.Checksum{}
 }
 
-// addMD5 makes the target verify a body with this ETag, if that is its MD5.
-func (v *version) addMD5(h http.Header, etag string) {
-	if sum, err := hex.DecodeString(etag); err == nil && len(sum) == 16 &&
-		(v.Encryption == nil || v.Encryption.Kind == sse.KindS3) {
-		h.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
+func checksumOf(p client.Part, algorithm string) s3client.Checksum {
+	if i := slices.IndexFunc(p.Checksums, func(c client.Checksum) bool { return c.Algorithm == algorithm }); i >= 0 {
+		return s3client.Checksum{Algorithm: algorithm, Value: p.Checksums[i].Value}
 	}
+	return s3client.Checksum{}
 }
 
-// upload is a multipart upload at the target.
-type upload struct {
-	Key string
-	ID  string `xml:"UploadId"`
-}
-
-// beginUpload also returns the headers of the response.
-func (v *version) beginUpload(ctx context.Context, query url.Values, h http.Header) (u upload, _ http.Header, _ error) {
-	query.Set("uploads", "")
-	resp, err := v.remote.Do(ctx,
-		s3client.Request{Method: http.MethodPost, Bucket: v.target.Load().Bucket, Key: v.key, Query: query, Header: h})
-	if err != nil {
-		return u, nil, err
+// md5 returns the ETag of the version or of a part, unless its encryption makes the ETag something else than an MD5.
+func (v *version) md5(etag string) string {
+	if v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3 {
+		return ""
 	}
-	err = xml.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&u)
-	return u, resp.Header, errors.Join(err, resp.Body.Close())
+	return etag
 }
 
-// abort ends an upload. If that fails, the target removes it later.
-func (v *version) abort(ctx context.Context, u upload) {
-	_, _ = v.request(ctx,
-		s3client.Request{Method: http.MethodDelete, Key: v.key, Query: url.Values{"uploadId": {u.ID}}})
-}
-
-func (v *version) copyParts(ctx context.Context, h http.Header) error {
-	u, there, err := v.beginUpload(ctx, v.query(), h)
+func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
+	upload, err := v.remote.Begin(ctx, v.Version)
 	if err != nil {
 		return err
 	}
-	done, err := v.putParts(ctx, u.ID, there.Get(request.SSEHeader))
-	if err = cmp.Or(err, v.lease.Err()); err == nil {
-		original := minio.AdvancedPutOptions{SourceETag: v.ETag, SourceMTime: v.date.UTC(), ReplicationRequest: true}
-		_, err = v.remote.Core.CompleteMultipartUpload(ctx, v.target.Load().Bucket, v.key, u.ID, done,
-			minio.PutObjectOptions{Internal: original, UserMetadata: map[string]string{api.ReplicaHeader: "true"}})
+	offsets := make([]int64, len(parts)+1)
+	for i, part := range parts {
+		offsets[i+1] = offsets[i] + part.Size
+	}
+	send := func(ctx context.Context, i int, put func(s3client.Body) error) error {
+		return v.read(ctx, offsets[i], parts[i].Size, func(content io.Reader) error {
+			return put(s3client.Body{Reader: content, Size: parts[i].Size, MD5: v.md5(parts[i].ETag),
+				Checksum: checksumOf(parts[i], v.Checksum.Algorithm)})
+		})
+	}
+	if err = upload.PutParts(ctx, len(parts), partsAtOnce, send); err == nil {
+		err = upload.Complete(ctx, nil)
 	}
 	if err != nil {
-		v.abort(ctx, u)
+		upload.Abort(ctx)
 	}
 	if minio.ToErrorResponse(err).Code == "NoSuchUpload" { // perhaps a response was lost, so it is no refusal
 		return errors.New("the target has lost the upload")
@@ -153,54 +138,28 @@ func (v *version) copyParts(ctx context.Context, h http.Header) error {
 	return err
 }
 
-// putParts sends the parts. Some stores confirm the encryption when the upload begins, and others with each part.
-func (v *version) putParts(ctx context.Context, upload, encryption string) ([]minio.CompletePart, error) {
-	parts := v.parts()
-	done := make([]minio.CompletePart, len(parts))
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(partsAtOnce)
-	next := int64(0)
-	for i, part := range parts {
-		offset := next
-		next += part.Size
-		g.Go(func() error {
-			h := http.Header{}
-			v.addMD5(h, part.ETag)
-			query := url.Values{"uploadId": {upload}, "partNumber": {strconv.Itoa(i + 1)}}
-			there, err := v.put(ctx, query, h, offset, part.Size)
-			done[i] = minio.CompletePart{PartNumber: i + 1, ETag: there.Get("Etag")}
-			if err == nil && v.Encryption != nil && cmp.Or(encryption, there.Get(request.SSEHeader)) == "" {
-				return errNotEncrypted
-			}
-			return err
-		})
+// read passes n bytes of the version, from an offset, to use.
+func (v *version) read(ctx context.Context, offset, n int64, use func(io.Reader) error) error {
+	if n == 0 {
+		return use(http.NoBody)
 	}
-	return done, g.Wait()
-}
-
-// put sends n bytes of the version from an offset.
-func (v *version) put(ctx context.Context, query url.Values, h http.Header, offset, n int64) (http.Header, error) {
-	r := s3client.Request{Method: http.MethodPut, Key: v.key, Query: query, Header: h, Size: n}
 	release, err := v.reserveBuffers(ctx, n)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer release()
-	if n > 0 {
-		ctx, cancel := context.WithCancel(ctx)
-		content, err := v.Service.Encryption.Read(ctx, v.Object, nil, offset, n)
-		if err != nil {
-			cancel()
-			return nil, err
-		}
-		b := &body{lease: v.lease, content: content}
-		defer b.end(cancel)
-		if err := content.Ready(); err != nil {
-			return nil, err
-		}
-		r.Body = b
+	ctx, cancel := context.WithCancel(ctx)
+	content, err := v.Encryption.Read(ctx, v.stored, nil, offset, n)
+	if err != nil {
+		cancel()
+		return err
 	}
-	return v.request(ctx, r)
+	b := &body{lease: v.lease, content: content}
+	defer b.end(cancel)
+	if err := content.Ready(); err != nil {
+		return err
+	}
+	return use(b)
 }
 
 // body is the body of a request. It ends with the lease, so that a gateway that was frozen does not complete a copy

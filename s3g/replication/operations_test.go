@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -117,29 +115,16 @@ func wantNoTargets(t *testing.T, address, secret, target string) {
 // TestRealMC replicates between Mini Ozone and MinIO in both directions, with nothing but MinIO's mc.
 func TestRealMC(t *testing.T) {
 	t.Parallel()
-	program, home := minioProgram(t, "mc"), t.TempDir()
+	mc := mcOf(t)
 	theirs := realMinIO(t).create(true)
 	ours := ozone(t).create(true)
-	mc := func(want string, args ...string) string {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), program, args...)
-		cmd.Env = append(os.Environ(), "MC_CONFIG_DIR="+home)
-		out, err := cmd.CombinedOutput()
-		if t.Logf("mc %s\n%s", strings.Join(args, " "), out); (err != nil) != (want == "asynchronous") || !strings.Contains(string(out), want) {
-			t.Fatalf("%v; want %q", err, want)
-		}
-		return string(out)
-	}
-	remote := func(s *site) string {
-		return strings.Replace(s.url, "//", "//"+rootKey+":"+rootSecret+"@", 1) + "/" + bucket
-	}
 	mc("", "alias", "set", "ours", ours.url, rootKey, rootSecret)
 	mc("", "alias", "set", "theirs", theirs.url, rootKey, rootSecret)
 
 	ours.write("ours/", true)
-	mc("asynchronous", "replicate", "add", "ours/photos", "--remote-bucket", remote(theirs), "--sync")
-	mc("", "replicate", "add", "ours/photos", "--id", "all", "--remote-bucket", remote(theirs))
-	mc("", "replicate", "add", "theirs/photos", "--remote-bucket", remote(ours))
+	mc("asynchronous", "replicate", "add", "ours/photos", "--remote-bucket", theirs.remoteBucket(), "--sync")
+	mc("", "replicate", "add", "ours/photos", "--id", "all", "--remote-bucket", theirs.remoteBucket())
+	mc("", "replicate", "add", "theirs/photos", "--remote-bucket", ours.remoteBucket())
 	theirs.write("theirs/", true)
 	converge := func() {
 		t.Helper()
@@ -159,7 +144,7 @@ func TestRealMC(t *testing.T) {
 	arn := replication.ARN(ours.target())
 	mc(strings.TrimPrefix(theirs.url, "http://")+"/photos\n", "replicate", "ls", "ours/photos")
 	mc("online", "replicate", "status", "ours/photos")
-	mc("", "replicate", "update", "ours/photos", "--id", "all", "--remote-bucket", remote(theirs), "--replicate", "delete-marker,existing-objects")
+	mc("", "replicate", "update", "ours/photos", "--id", "all", "--remote-bucket", theirs.remoteBucket(), "--replicate", "delete-marker,existing-objects")
 	mc("", "replicate", "resync", "start", "ours/photos", "--remote-bucket", arn)
 	converge()
 	mc("Completed", "replicate", "resync", "status", "ours/photos", "--remote-bucket", arn)
@@ -169,7 +154,7 @@ func TestRealMC(t *testing.T) {
 	mc("FAILED", "replicate", "backlog", "ours/photos", "--full", "--json")
 
 	second := ozone(t).create(true)
-	mc("", "replicate", "add", "ours/photos", "--id", "second", "--priority", "2", "--remote-bucket", remote(second))
+	mc("", "replicate", "add", "ours/photos", "--id", "second", "--priority", "2", "--remote-bucket", second.remoteBucket())
 	mc("", "replicate", "rm", "ours/photos", "--id", "second")
 	rules := must(ours.s3.GetBucketReplication(t.Context(), bucket))(t)
 	rules.Rules[0].Destination.Bucket = "arn:aws:s3:::" + bucket

@@ -20,7 +20,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
-	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
@@ -131,9 +130,7 @@ func TestImportThenReplicate(t *testing.T) {
 	id := from.put("key", "first")
 	from.put("key", "second")
 	from.remove("key", "")
-	check(t, s3import.Run(t.Context(), s3import.Options{Buckets: []string{bucket}, Threads: 2, Report: func(d s3import.Difference) { t.Log(d) },
-		From: s3import.Endpoint{URL: from.url, AccessKey: rootKey, SecretKey: rootSecret},
-		To:   s3import.Endpoint{URL: to.url, AccessKey: rootKey, SecretKey: rootSecret}}, new(s3import.Progress)))
+	to.importFrom(from)
 	from.replicateTo(to.url)
 	from.settle(0)
 	wantEqual(from, to, true)

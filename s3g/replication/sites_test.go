@@ -27,6 +27,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -104,6 +105,34 @@ func minioProgram(t testing.TB, name string) string {
 		t.Skipf("MinIO's %s is not in the PATH", name)
 	}
 	return name
+}
+
+// mcOf returns a function that runs MinIO's mc, whose output must contain want. Only the command that is refused
+// because replication is "asynchronous" must fail.
+func mcOf(t testing.TB) func(want string, args ...string) {
+	program, home := minioProgram(t, "mc"), t.TempDir()
+	return func(want string, args ...string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Env = append(os.Environ(), "MC_CONFIG_DIR="+home)
+		out, err := cmd.CombinedOutput()
+		if t.Logf("mc %s\n%s", strings.Join(args, " "), out); (err != nil) != (want == "asynchronous") || !strings.Contains(string(out), want) {
+			t.Fatalf("%v; want %q", err, want)
+		}
+	}
+}
+
+// remoteBucket returns the bucket as mc names a target.
+func (s *site) remoteBucket() string {
+	return strings.Replace(s.url, "//", "//"+rootKey+":"+rootSecret+"@", 1) + "/" + bucket
+}
+
+// importFrom imports the bucket, and no difference may remain.
+func (s *site) importFrom(source *site) {
+	s.t.Helper()
+	check(s.t, s3import.Run(s.ctx, s3import.Options{Buckets: []string{bucket}, Threads: 2, Report: func(d s3import.Difference) { s.t.Log(d) },
+		From: s3import.Endpoint{URL: source.url, AccessKey: rootKey, SecretKey: rootSecret},
+		To:   s3import.Endpoint{URL: s.url, AccessKey: rootKey, SecretKey: rootSecret}}, new(s3import.Progress)))
 }
 
 // create creates the bucket, with versioning and object lock or without.

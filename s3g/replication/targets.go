@@ -87,7 +87,7 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 	} else if notHere == nil {
 		return errors.New("it is the bucket itself")
 	}
-	h, err := c.Send(ctx, s3client.Request{Method: http.MethodHead, Bucket: a.Bucket, Key: key, Header: notProxied()})
+	h, err := c.Send(ctx, s3client.Version{Bucket: a.Bucket, Key: key}.Request(http.MethodHead, ""))
 	if s3client.Status(err) != http.StatusNotFound {
 		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
 	}

@@ -1,4 +1,5 @@
-// Package s3client sends requests to another S3 store, with exactly the headers that the caller gives.
+// Package s3client sends requests to another S3 store, with exactly the headers that the caller gives. It describes,
+// compares and writes versions for the import and for replication, which keep only their rules for conflicts.
 package s3client
 
 import (
@@ -31,11 +32,19 @@ type Endpoint struct {
 // stalled is how long a connection may make no progress.
 const stalled = 2 * time.Minute
 
+// maxDocument is how many bytes of XML in a response are read.
+const maxDocument = 256 << 10
+
 // Client is a client of one store.
 type Client struct {
 	URL  string
 	Core *minio.Core
 	HTTP *http.Client
+
+	// Replicates marks changes as those of a replication, which Mini Ozone and MinIO do not replicate any further.
+	Replicates bool
+	// Guard is called before each request of this package, which is not sent after an error.
+	Guard func() error
 }
 
 // New returns a client that keeps up to so many idle connections.
@@ -66,7 +75,8 @@ func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, e
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "the address %q", u.Host)
 	}
-	return &Client{URL: u.Scheme + "://" + u.Host, Core: core, HTTP: &http.Client{Transport: transport}}, nil
+	return &Client{URL: u.Scheme + "://" + u.Host, Core: core, HTTP: &http.Client{Transport: transport},
+		Guard: func() error { return nil }}, nil
 }
 
 // Close closes the idle connections.
@@ -115,6 +125,9 @@ type Request struct {
 // Do sends a request. If the status is 2xx, the caller closes the body of the response. With any other status, Do
 // returns the response together with an error.
 func (s *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
+	if err := s.Guard(); err != nil {
+		return nil, err
+	}
 	u, err := s.Core.PresignHeader(ctx, r.Method, r.Bucket, r.Key, time.Hour, r.Query, r.Header)
 	if err != nil {
 		return nil, err
@@ -142,7 +155,7 @@ func (s *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 
 // ResponseError returns the error in a response, and closes its body.
 func ResponseError(resp *http.Response) error {
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
 	_ = resp.Body.Close()
 	var e minio.ErrorResponse
 	if xml.Unmarshal(body, &e) != nil || e.Code == "" { // HEAD, or a proxy

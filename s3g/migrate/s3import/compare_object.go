@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
@@ -60,10 +58,10 @@ func (b *bucketImport) compareObject(ctx context.Context, key string, source, he
 // difference returns a difference of a version. It omits the id "null" where that version is the whole object.
 func (o *objectImport) difference(kind string, v version, what ...string) Difference {
 	subject := "object " + printable(o.name+"/"+o.key)
-	if v.marker {
-		subject += " (delete marker " + v.id + ")"
-	} else if v.id != "" && (v.id != "null" || (o.versioned && !o.gone) || len(o.here) > 1) {
-		subject += " (version " + v.id + ")"
+	if v.Marker {
+		subject += " (delete marker " + v.ID + ")"
+	} else if v.ID != "" && (v.ID != "null" || (o.versioned && !o.gone) || len(o.here) > 1) {
+		subject += " (version " + v.ID + ")"
 	}
 	return Difference{Kind: kind, Subject: subject, Reason: strings.Join(what, ", "), Bucket: o.name}
 }
@@ -78,20 +76,20 @@ func (o *objectImport) compare(ctx context.Context) error {
 	}
 	places := map[string]int{}
 	for i, v := range others {
-		places[v.id] = i
+		places[v.ID] = i
 	}
 	misplaced := o.misplaced(places)
 	for n := range o.source {
 		// The newest version is first, so that clients never find an older one in its place.
 		v := o.source[(n+len(o.source)-1)%len(o.source)]
-		i, found := places[destinationID(v.id)]
+		i, found := places[destinationID(v.ID)]
 		if !o.versioned {
 			i, found = 0, len(others) > 0
 		}
 		var err error
 		if found {
-			err = o.compareVersion(ctx, v, others[i], misplaced[second(v.modified).Unix()])
-			delete(places, others[i].id)
+			err = o.compareVersion(ctx, v, others[i], misplaced[second(v.Date).Unix()])
+			delete(places, others[i].ID)
 		} else {
 			err = o.found(ctx, o.difference(Missing, v), func() error { return o.copy(ctx, v) })
 		}
@@ -100,7 +98,7 @@ func (o *objectImport) compare(ctx context.Context) error {
 		}
 	}
 	for _, i := range slices.Sorted(maps.Values(places)) {
-		if err := o.onlyHere(ctx, others[i], others[i].marker && !o.versioned); err != nil {
+		if err := o.onlyHere(ctx, others[i], others[i].Marker && !o.versioned); err != nil {
 			return err
 		}
 	}
@@ -112,7 +110,7 @@ func (o *objectImport) compare(ctx context.Context) error {
 func (o *objectImport) compareHistory(ctx context.Context, older []version) error {
 	for _, v := range older {
 		if slices.ContainsFunc(o.source, func(s version) bool {
-			return sameContent(s, v) && second(s.modified).Equal(second(v.modified))
+			return s.SameContent(v) && second(s.Date).Equal(second(v.Date))
 		}) {
 			continue
 		}
@@ -123,17 +121,13 @@ func (o *objectImport) compareHistory(ctx context.Context, older []version) erro
 	return nil
 }
 
-func sameContent(a, b version) bool {
-	return a.marker == b.marker && a.etag == b.etag && a.size == b.size
-}
-
 // misplaced returns the seconds, in Unix time, within which the destination has versions in another order than the
 // source. places are the indexes of the destination's versions by their ids.
 func (o *objectImport) misplaced(places map[string]int) map[int64]bool {
 	wrong, last := map[int64]bool{}, map[int64]int{}
 	for _, v := range o.source {
-		if i, found := places[destinationID(v.id)]; found {
-			at := second(v.modified).Unix()
+		if i, found := places[destinationID(v.ID)]; found {
+			at := second(v.Date).Unix()
 			wrong[at], last[at] = wrong[at] || i < last[at], i
 		}
 	}
@@ -154,24 +148,24 @@ func second(t time.Time) time.Time { return t.Truncate(time.Second) }
 
 // compareVersion compares a version of the source with the one that is in its place at the destination.
 func (o *objectImport) compareVersion(ctx context.Context, v, here version, misplaced bool) error {
-	want, have, err := o.readBoth(ctx, v, here, sameContent(v, here) && !v.marker)
+	want, have, err := o.readBoth(ctx, v, here, v.SameContent(here) && !v.Marker)
 	if err != nil {
 		return err
 	}
 	var outdated, different []string
 	var fixes []func() error
-	if !sameContent(v, here) {
+	if !v.SameContent(here) {
 		outdated = []string{"content"}
-	} else if !v.marker {
-		outdated = want.fixedDifferences(&have)
-		different, fixes = o.changeable(ctx, here, &want, &have)
+	} else if !v.Marker {
+		outdated = want.FixedDifferences(have)
+		different, fixes = o.changeable(ctx, want, have)
 	}
 	switch {
-	case !have.replica && outdated == nil && different == nil: // another tool has copied it
+	case !have.Replica && outdated == nil && different == nil: // another tool has copied it
 		return nil
-	case !have.replica && !second(here.modified).Before(second(v.modified)):
+	case !have.Replica && !second(here.Date).Before(second(v.Date)):
 		return o.found(ctx, o.difference(Kept, v, "a client has written a newer one to Mini Ozone"), nil)
-	case !second(here.modified).Equal(second(v.modified)):
+	case !second(here.Date).Equal(second(v.Date)):
 		outdated = append(outdated, "date")
 	case misplaced:
 		outdated = append(outdated, "order")
@@ -186,44 +180,35 @@ func (o *objectImport) compareVersion(ctx context.Context, v, here version, misp
 }
 
 // readBoth reads the properties of the destination's version, and if all is set, those of the source's and the tags.
-func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) (want, have properties, err error) {
+func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) (want, have version, err error) {
 	err = o.patience.retry(ctx, func() (err error) {
-		if have, err = o.to.properties(ctx, o.name, o.key, here); err != nil || !all {
+		if have, err = o.to.head(ctx, here); err != nil || !all {
 			return err
 		}
-		if want, err = o.from.properties(ctx, o.name, o.key, v); err != nil {
+		if want, err = o.from.head(ctx, v); err != nil {
 			return err
 		}
-		err = cmp.Or(o.confirmLocks(ctx, o.from, o.key, v, &want), o.confirmLocks(ctx, o.to, o.key, here, &have))
-		if err != nil || (!want.tagged && !have.tagged) {
-			return err
-		}
-		return cmp.Or(o.from.readTags(ctx, o.name, o.key, v, &want), o.to.readTags(ctx, o.name, o.key, here, &have))
+		// Not every store says that there are tags, and none says so to a key that may not read them.
+		tagged := want.Tagged || have.Tagged
+		want.Tagged, have.Tagged = tagged, tagged
+		return cmp.Or(o.readTagsAndLocks(ctx, o.from, &want), o.readTagsAndLocks(ctx, o.to, &have))
 	})
 	return want, have, err
 }
 
 // changeable names the differences that can be removed without writing a version again, with the requests for it.
-func (o *objectImport) changeable(ctx context.Context, here version,
-	want, have *properties) (names []string, fixes []func() error) {
+func (o *objectImport) changeable(ctx context.Context, want, have version) (names []string, fixes []func() error) {
 	add := func(name string, fix func() error) { names, fixes = append(names, name), append(fixes, fix) }
-	if want.legalHold != have.legalHold {
-		add("legal hold", func() error { return o.setLegalHold(ctx, here.id, want.legalHold) })
+	if want.Held() != have.Held() {
+		add("legal hold", func() error { return o.to.SetLegalHold(ctx, have, cmp.Or(want.LegalHold, "OFF")) })
 	}
 	now := time.Now()
-	if a, b := want.retention.at(now), have.retention.at(now); a.mode != b.mode ||
-		!second(a.until).Equal(second(b.until)) {
-		add("retention", func() error { return o.setRetention(ctx, here.id, a) })
+	if a, b := want.Retention.At(now), have.Retention.At(now); a.Mode != b.Mode ||
+		!second(a.Until).Equal(second(b.Until)) {
+		add("retention", func() error { return o.to.SetRetention(ctx, have, a, true) })
 	}
-	if !maps.Equal(want.tags, have.tags) {
-		add("tags", func() error {
-			set, err := tags.MapToObjectTags(want.tags)
-			if err != nil {
-				return err
-			}
-			options := minio.PutObjectTaggingOptions{VersionID: here.id}
-			return o.to.Core.PutObjectTagging(ctx, o.name, o.key, set, options)
-		})
+	if !maps.Equal(want.Tags, have.Tags) {
+		add("tags", func() error { return o.to.SetTags(ctx, have, want.Tags) })
 	}
 	return names, fixes
 }
@@ -239,30 +224,13 @@ func (o *objectImport) update(ctx context.Context, fixes []func() error) (err er
 	return err
 }
 
-func (o *objectImport) setLegalHold(ctx context.Context, id string, on bool) error {
-	status := minio.LegalHoldDisabled
-	if on {
-		status = minio.LegalHoldEnabled
-	}
-	options := minio.PutObjectLegalHoldOptions{VersionID: id, Status: &status}
-	return o.to.Core.PutObjectLegalHold(ctx, o.name, o.key, options)
-}
-
-func (o *objectImport) setRetention(ctx context.Context, id string, r retention) error {
-	options := minio.PutObjectRetentionOptions{VersionID: id, GovernanceBypass: true}
-	if r.mode != "" {
-		options.Mode, options.RetainUntilDate = &r.mode, &r.until
-	}
-	return o.to.Core.PutObjectRetention(ctx, o.name, o.key, options)
-}
-
 // onlyHere handles a version that the listing of the source lacks. It is extra if it is a copy. history means that it
 // is no difference otherwise.
 func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) error {
 	_, have, err := o.readBoth(ctx, v, v, false)
-	if err != nil || (history && !have.replica) {
+	if err != nil || (history && !have.Replica) {
 		return err
-	} else if !have.replica {
+	} else if !have.Replica {
 		return o.found(ctx, o.difference(Kept, v, "a client has written it to Mini Ozone"), nil)
 	}
 	// The listing is not proof enough for a deletion: those of MinIO hide some keys.
@@ -270,7 +238,8 @@ func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) er
 		return err
 	}
 	return o.found(ctx, o.difference(Extra, v), func() error {
-		return o.patience.retry(ctx, func() error { return o.remove(ctx, v, &have) })
+		have.ETag = v.ETag // the version must be the one that was listed
+		return o.patience.retry(ctx, func() error { return o.remove(ctx, have) })
 	})
 }
 
@@ -279,10 +248,10 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 	if !o.versioned && len(o.source) > 0 { // it has nothing but what it has shown
 		return false, nil
 	} else if !o.versioned {
-		v = version{}
+		v.ID = ""
 	}
 	err = o.patience.retry(ctx, func() error {
-		_, err := o.from.properties(ctx, o.name, o.key, v)
+		_, err := o.from.head(ctx, v)
 		return err
 	})
 	if errors.Is(err, errChanged) || s3client.Status(err) == http.StatusBadRequest { // it cannot have such an id
@@ -293,19 +262,17 @@ func (o *objectImport) sourceHas(ctx context.Context, v version) (found bool, er
 
 // remove deletes a copy by its id, because the destination may keep versions even if the source does not. With
 // Overwrite it lifts the locks that can be lifted, as someone must have done at the source.
-func (o *objectImport) remove(ctx context.Context, v version, have *properties) error {
-	r := request{Method: http.MethodDelete, Bucket: o.name, Key: o.key, Query: v.query(), Header: http.Header{}}
+func (o *objectImport) remove(ctx context.Context, v version) error {
 	// A client may replace the null version meanwhile, even by one with the same ETag. That of a marker is empty.
-	r.Header.Set("If-Match", quoted(v.etag))
-	r.Header.Set("X-Amz-If-Match-Last-Modified-Time", have.modified)
-	if o.Overwrite && have.retention.mode == minio.Governance {
-		r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
+	h := http.Header{"If-Match": {quoted(v.ETag)}}
+	h.Set("X-Amz-If-Match-Last-Modified-Time", v.Date.Format(http.TimeFormat))
+	if o.Overwrite && v.Retention.Mode == governance {
+		h.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}
-	if o.Overwrite && have.legalHold {
-		if err := o.setLegalHold(ctx, v.id, false); err != nil {
+	if o.Overwrite && v.Held() {
+		if err := o.to.SetLegalHold(ctx, v, "OFF"); err != nil {
 			return err
 		}
 	}
-	_, err := o.to.Send(ctx, r)
-	return orChanged(err)
+	return orChanged(o.to.Remove(ctx, v, h))
 }

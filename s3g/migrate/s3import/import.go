@@ -258,7 +258,7 @@ func (im *importer) count(ctx context.Context) {
 
 func sizeOf(versions []version) (n int64) {
 	for _, v := range versions {
-		n += v.size
+		n += v.Size
 	}
 	return n
 }

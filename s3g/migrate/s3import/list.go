@@ -4,9 +4,7 @@ import (
 	"context"
 	"iter"
 	"net/http"
-	"net/url"
 	"slices"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -19,25 +17,9 @@ type object struct {
 	versions []version
 }
 
-// version is one version of an object, or a delete marker.
-type version struct {
-	id       string // "" in a bucket without versions
-	etag     string
-	size     int64
-	modified time.Time // listings may include fractions of a second, headers do not
-	marker   bool
-}
-
-// query returns the parameters of requests for the version.
-func (v version) query() url.Values {
-	if v.id == "" {
-		return url.Values{}
-	}
-	return url.Values{"versionId": {v.id}}
-}
-
-func versionOf(o *minio.ObjectInfo) version {
-	return version{id: o.VersionID, etag: o.ETag, size: o.Size, modified: o.LastModified, marker: o.IsDeleteMarker}
+func versionOf(bucket string, o *minio.ObjectInfo) version {
+	return version{Bucket: bucket, Key: o.Key, ID: o.VersionID, ETag: o.ETag, Size: o.Size, Date: o.LastModified,
+		Marker: o.IsDeleteMarker}
 }
 
 // objects lists a bucket in the order of its keys. A failure is the last element.
@@ -61,7 +43,7 @@ func (s *store) objects(ctx context.Context, bucket, prefix string, versions boo
 				o = object{}
 			}
 			o.key = info.Key
-			o.versions = append(o.versions, versionOf(&info))
+			o.versions = append(o.versions, versionOf(bucket, &info))
 		}
 		if err := ctx.Err(); err != nil { // minio-go ends a canceled listing without an error
 			yield(object{}, err)
@@ -74,13 +56,15 @@ func (s *store) objects(ctx context.Context, bucket, prefix string, versions boo
 	}
 }
 
-// oldestFirst reverses the versions of a listing. Versions with the same date, which many stores have
-// only in seconds, get dates a nanosecond apart, because this store puts copies in order by date.
+// oldestFirst reverses the versions of a listing, and makes their dates rise strictly. This store puts copies in order
+// by their dates, so the order then depends neither on which copy arrives first nor on retries. A version gets a date
+// a nanosecond after that of its predecessor if the listing shows the same date for both, because it has only seconds
+// or milliseconds, or an earlier one, as for AWS's multipart uploads. New versions do not change these dates.
 func oldestFirst(versions []version) {
 	slices.Reverse(versions)
 	for i := range versions[1:] {
-		if before := versions[i].modified; !versions[i+1].modified.After(before) {
-			versions[i+1].modified = before.Add(1)
+		if before := versions[i].Date; !versions[i+1].Date.After(before) {
+			versions[i+1].Date = before.Add(1)
 		}
 	}
 }
@@ -115,7 +99,7 @@ func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]
 	if err != nil {
 		return nil, err
 	}
-	return []version{versionOf(&info)}, nil
+	return []version{versionOf(bucket, &info)}, nil
 }
 
 // finder finds the objects of a bucket. If they are requested in the order of their keys, it

@@ -4,18 +4,14 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -29,16 +25,15 @@ type pieces struct {
 	opaque bool
 }
 
-// at returns the query and the headers with which the source sends a piece.
-func (p pieces) at(number int) (url.Values, http.Header) {
-	if p.size == 0 {
-		return url.Values{"partNumber": {strconv.Itoa(number)}}, http.Header{}
+// request returns the request with which the source sends a piece of a version.
+func (p pieces) request(v version, method string, index int) request {
+	r := v.Request(method, "")
+	if from := int64(index) * p.size; p.size == 0 {
+		r.Query.Set("partNumber", strconv.Itoa(index+1))
+	} else if p.total > 0 {
+		r.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", from, min(from+p.size, p.total)-1))
 	}
-	if p.total == 0 {
-		return url.Values{}, http.Header{}
-	}
-	from := int64(number-1) * p.size
-	return url.Values{}, http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", from, min(from+p.size, p.total)-1)}}
+	return r
 }
 
 // usualSizes are the part sizes of well-known clients, in MiB.
@@ -70,38 +65,29 @@ func partCount(etag string) int {
 // parts copies a version as a multipart upload.
 func (b *bucketImport) parts(ctx context.Context, c copied) error {
 	var p pieces
-	var id string
+	var upload *s3client.Upload
 	err := b.patience.retry(ctx, func() error {
-		source, err := b.from.properties(ctx, b.name, c.key, c.version)
+		v, err := b.from.head(ctx, c.version)
 		if err == nil {
-			err = b.layout(ctx, c, &p)
+			p, err = b.layout(ctx, c)
 		}
-		if err != nil {
-			return err
+		if err == nil {
+			v, err = b.describeCopy(ctx, c, v)
 		}
-		h := http.Header{api.ReplicationHeader: {"true"}}
-		if err := b.addProperties(ctx, h, c, &source); err != nil {
-			return err
+		if err == nil {
+			upload, err = b.to.Begin(ctx, v)
 		}
-		if sum := source.checksum; sum.value != "" {
-			h.Set(checksumPrefix+"Algorithm", sum.algorithm)
-			if !sum.composite() && strings.HasPrefix(sum.algorithm, "CRC") {
-				h.Set(checksumPrefix+"Type", "FULL_OBJECT")
-			}
-		}
-		id, err = b.begin(ctx, c, h, &p)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	done, err := b.upload(ctx, c, id, p)
-	if err == nil {
-		err = b.complete(ctx, c, id, done)
+	p.opaque = p.opaque || opaqueETag(upload.Header)
+	if err = b.copyParts(ctx, c, upload, p); err == nil {
+		err = orChanged(upload.Complete(ctx, c.guard))
 	}
 	if err != nil {
-		// If this fails, the store removes the upload later.
-		_ = b.to.Core.AbortMultipartUpload(context.WithoutCancel(ctx), b.name, c.key, id)
+		upload.Abort(context.WithoutCancel(ctx))
 	}
 	if minio.ToErrorResponse(err).Code == "EntityTooSmall" { // parts of any size were appended to the object
 		return b.once(ctx, c)
@@ -109,109 +95,69 @@ func (b *bucketImport) parts(ctx context.Context, c copied) error {
 	return err
 }
 
-// layout returns the parts of a version in p.
-func (b *bucketImport) layout(ctx context.Context, c copied, p *pieces) error {
-	resp, err := b.get(ctx, http.MethodHead, c, url.Values{"partNumber": {"1"}}, http.Header{})
+// layout returns the parts of a version.
+func (b *bucketImport) layout(ctx context.Context, c copied) (p pieces, err error) {
+	resp, err := b.get(ctx, pieces{}.request(c.version, http.MethodHead, 0), c.ETag)
 	if s := s3client.Status(err); s >= 400 && s < 500 && !errors.Is(err, errChanged) { // it does not know the parameter
-		resp, err = b.get(ctx, http.MethodHead, c, url.Values{}, http.Header{})
+		resp, err = b.get(ctx, c.Request(http.MethodHead, ""), c.ETag)
+	}
+	if err != nil {
+		return p, err
+	}
+	if n, err := strconv.Atoi(resp.Header.Get("X-Amz-Mp-Parts-Count")); err == nil && n > 0 {
+		p = pieces{count: n, total: c.Size}
+	} else {
+		p = guessPieces(c.Size, partCount(c.ETag))
+	}
+	p.opaque = opaqueETag(resp.Header) || !strings.Contains(c.ETag, "-")
+	return p, resp.Body.Close()
+}
+
+// copyParts copies the parts, several at a time. Their ETags must combine to the ETag of the object.
+func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client.Upload, p pieces) error {
+	sizes := make([]int64, p.count)
+	send := func(ctx context.Context, i int, put func(s3client.Body) error) error {
+		return b.transfer(ctx, func() error {
+			resp, err := b.get(ctx, p.request(c.version, http.MethodGet, i), c.ETag)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = resp.Body.Close() }()
+			if sizes[i] = resp.ContentLength; sizes[i] < 0 {
+				return errors.New("the source does not say how long the part is")
+			}
+			return b.count(s3client.Body{Reader: resp.Body, Size: sizes[i]}, put)
+		})
+	}
+	err := upload.PutParts(ctx, p.count, b.Threads, send)
+	if p.size == 0 && missingPart(err) { // the upload of the object left out some numbers
+		guessed := guessPieces(c.Size, p.count)
+		guessed.opaque = p.opaque
+		return b.copyParts(ctx, c, upload, guessed)
 	}
 	if err != nil {
 		return err
-	}
-	if n, err := strconv.Atoi(resp.Header.Get("X-Amz-Mp-Parts-Count")); err == nil && n > 0 {
-		*p = pieces{count: n, total: c.size}
-	} else {
-		*p = guessPieces(c.size, partCount(c.etag))
-	}
-	p.opaque = opaqueETag(resp.Header) || !strings.Contains(c.etag, "-")
-	return resp.Body.Close()
-}
-
-// begin creates the upload and returns its id.
-func (b *bucketImport) begin(ctx context.Context, c copied, h http.Header, p *pieces) (string, error) {
-	query := c.query()
-	query.Set("uploads", "")
-	resp, err := b.to.Do(ctx, request{Method: http.MethodPost, Bucket: b.name, Key: c.key, Query: query, Header: h})
-	if err != nil {
-		return "", err
-	}
-	var response struct{ UploadId string } //nolint:revive // the name is S3's
-	err = xml.NewDecoder(resp.Body).Decode(&response)
-	p.opaque = p.opaque || opaqueETag(resp.Header)
-	return response.UploadId, errors.Join(err, resp.Body.Close())
-}
-
-// upload copies the parts, several at a time. Their ETags must combine to the ETag of the object.
-func (b *bucketImport) upload(ctx context.Context, c copied, id string, p pieces) ([]minio.CompletePart, error) {
-	done := make([]minio.CompletePart, p.count)
-	sizes := make([]int64, p.count)
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(b.Threads)
-	for i := range done {
-		g.Go(func() error {
-			return b.patience.retry(gctx, func() (err error) {
-				if err = b.slots.Acquire(gctx, 1); err != nil {
-					return err
-				}
-				defer b.slots.Release(1)
-				done[i], sizes[i], err = b.part(gctx, c, id, i+1, p)
-				return err
-			})
-		})
-	}
-	err := g.Wait()
-	if p.size == 0 && missingPart(err) { // the upload of the object left out some numbers
-		guessed := guessPieces(c.size, p.count)
-		guessed.opaque = p.opaque
-		return b.upload(ctx, c, id, guessed)
-	}
-	if err != nil {
-		return nil, err
 	}
 	var size int64
 	for _, n := range sizes {
 		size += n
 	}
 	switch {
-	case size != c.size:
-		return nil, fmt.Errorf("the parts have %d bytes, the object has %d", size, c.size)
-	case joinedETag(done) == c.etag:
+	case size != c.Size:
+		return fmt.Errorf("the parts have %d bytes, the object has %d", size, c.Size)
+	case joinedETag(upload.Parts) == c.ETag:
 	case !p.opaque && p.size == 0:
-		return nil, errors.New("the copied parts do not match the ETag of the object")
+		return errors.New("the copied parts do not match the ETag of the object")
 	default:
 		b.progress.Unchecked.Add(1)
 	}
-	return done, nil
+	return nil
 }
 
 // missingPart reports whether err means that the object has no part with the requested number.
 func missingPart(err error) bool {
 	code := minio.ToErrorResponse(err).Code
 	return code == "InvalidPart" || code == "InvalidPartNumber"
-}
-
-// part copies one part, and returns its size too.
-func (b *bucketImport) part(ctx context.Context, c copied, id string, number int,
-	p pieces) (part minio.CompletePart, size int64, err error) {
-	query, h := p.at(number)
-	resp, err := b.get(ctx, http.MethodGet, c, query, h)
-	if err != nil {
-		return part, 0, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.ContentLength < 0 {
-		return part, 0, errors.New("the source does not say how long the part is")
-	}
-	h, err = b.put(ctx, request{
-		Key: c.key, Query: url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(number)}}, Size: resp.ContentLength,
-	}, resp.Body)
-	sum := func(algorithm string) string { return h.Get(checksumPrefix + algorithm) }
-	return minio.CompletePart{
-		PartNumber: number, ETag: unquoted(h.Get("Etag")), ChecksumCRC32: sum("CRC32"), ChecksumCRC32C: sum("CRC32C"),
-		ChecksumSHA1: sum("SHA1"), ChecksumSHA256: sum("SHA256"), ChecksumSHA512: sum("SHA512"),
-		ChecksumMD5: sum("MD5"), ChecksumXXHash64: sum("XXHASH64"), ChecksumXXHash3: sum("XXHASH3"),
-		ChecksumXXHash128: sum("XXHASH128"),
-	}, resp.ContentLength, err
 }
 
 // joinedETag returns the ETag of a multipart object: the MD5 of the MD5s of its parts, and their
@@ -223,18 +169,4 @@ func joinedETag(parts []minio.CompletePart) string {
 		h.Write(raw)
 	}
 	return fmt.Sprintf("%x-%d", h.Sum(nil), len(parts))
-}
-
-func (b *bucketImport) complete(ctx context.Context, c copied, id string, parts []minio.CompletePart) error {
-	o := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
-		SourceETag: c.etag, SourceMTime: c.modified.UTC(), ReplicationRequest: true,
-	}}
-	switch {
-	case c.guard.Get("If-Match") != "":
-		o.SetMatchETag(unquoted(c.guard.Get("If-Match")))
-	case c.guard != nil:
-		o.SetMatchETagExcept("*")
-	}
-	_, err := b.to.Core.CompleteMultipartUpload(ctx, b.name, c.key, id, parts, o)
-	return orChanged(err)
 }

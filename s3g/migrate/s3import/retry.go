@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
 // patience is how long a request that fails for a temporary reason is repeated.
@@ -30,9 +31,10 @@ func (p patience) retry(ctx context.Context, f func() error) error {
 func temporary(err error) bool {
 	var e minio.ErrorResponse
 	var admin *api.Error
+	var refusal s3client.Refusal
 	switch {
 	case errors.Is(err, errChanged), errors.Is(err, errNoDigest), errors.Is(err, errLockStays),
-		errors.Is(err, api.ErrNoAPI):
+		errors.Is(err, api.ErrNoAPI), errors.As(err, &refusal):
 		return false
 	case errors.As(err, &admin):
 		return admin.Status >= http.StatusInternalServerError

@@ -10,7 +10,10 @@ import (
 // Endpoint is the address of an S3 store with the credentials for it.
 type Endpoint = s3client.Endpoint
 
-type request = s3client.Request
+type (
+	request = s3client.Request
+	version = s3client.Version
+)
 
 // store is a client of one of the two stores.
 type store struct {

@@ -1,0 +1,48 @@
+package s3import
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+// head reads a version without its tags. The error is errChanged if the version is gone.
+func (s *store) head(ctx context.Context, v version) (version, error) {
+	found, err := s.Head(ctx, v)
+	return found, orChanged(err)
+}
+
+// readTagsAndLocks adds the tags to a version of s that a GET or HEAD has described, and confirms its locks.
+func (b *bucketImport) readTagsAndLocks(ctx context.Context, s *store, v *version) (err error) {
+	if err = b.confirmLocks(ctx, s, *v); err != nil || !v.Tagged {
+		return err
+	}
+	if v.Tags, err = s.ReadTags(ctx, *v); err != nil {
+		return fmt.Errorf("read the tags: %w", orChanged(err))
+	}
+	return nil
+}
+
+// confirmLocks returns an error if a version in s may have a lock that v lacks. Stores silently omit the headers of
+// locks for a key that may not read them, and refuse only the request for the lock itself.
+func (b *bucketImport) confirmLocks(ctx context.Context, s *store, v version) error {
+	for name, shown := range map[string]bool{"retention": v.Retention.Mode != "", "legal-hold": v.Held()} {
+		if shown || !b.locked {
+			continue
+		}
+		_, err := s.Send(ctx, v.Request(http.MethodGet, name))
+		if s3client.Status(err) == http.StatusForbidden {
+			e := minio.ToErrorResponse(err)
+			e.Message = "The key for " + s.URL + " needs s3:GetObjectRetention and s3:GetObjectLegalHold."
+			return e
+		} else if status := s3client.Status(err); err != nil &&
+			status != http.StatusNotFound && status != http.StatusBadRequest { // no lock
+			return err
+		}
+	}
+	return nil
+}

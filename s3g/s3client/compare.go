@@ -1,0 +1,45 @@
+package s3client
+
+import (
+	"fmt"
+	"maps"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// SameContent reports whether two versions have the same content, as far as a listing can tell.
+func (v Version) SameContent(other Version) bool {
+	return v.Marker == other.Marker && v.ETag == other.ETag && v.Size == other.Size
+}
+
+// FixedDifferences names, in lower case, the fixed properties in which a copy is not like the original v. The copy may
+// have a content type, a checksum or an encryption that the original lacks, because its store or bucket adds them.
+func (v Version) FixedDifferences(other Version) (names []string) {
+	all := http.Header{}
+	maps.Copy(all, other.Fixed)
+	maps.Copy(all, v.Fixed)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		added := v.Fixed[name] == nil && (name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader))
+		if !added && name != encryptionContext && meaning(v.Fixed, name) != meaning(other.Fixed, name) {
+			names = append(names, strings.ToLower(name))
+		}
+	}
+	if v.Checksum.Value != "" && v.Checksum != other.Checksum {
+		names = append(names, "checksum")
+	}
+	return names
+}
+
+// meaning returns the value of a header in a form that does not depend on how a store spells it.
+func meaning(h http.Header, name string) string {
+	value := h.Get(name)
+	if name == "Content-Encoding" { // aws-chunked describes an upload, and only some stores keep it
+		return strings.Trim(strings.ReplaceAll(value, "aws-chunked", ""), ", ")
+	}
+	if decoded, err := new(mime.WordDecoder).DecodeHeader(value); err == nil {
+		value = decoded
+	}
+	return fmt.Sprint(len(h[name]), value) // an empty value is not a missing one
+}

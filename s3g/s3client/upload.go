@@ -1,0 +1,115 @@
+package s3client
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+)
+
+// Upload writes a version in parts. The caller ends it with Complete or Abort.
+type Upload struct {
+	Key    string               // as the store has understood it
+	ID     string               `xml:"UploadId"`
+	Header http.Header          `xml:"-"` // of the response that began the upload
+	Parts  []minio.CompletePart `xml:"-"` // after PutParts
+
+	store   *Client
+	version Version
+}
+
+// Begin creates the upload of a version.
+func (s *Client) Begin(ctx context.Context, v Version) (*Upload, error) {
+	r := s.dated(v, http.MethodPost, "uploads")
+	r.Header.Del(api.SourceDateHeader) // MinIO may take an upload with an old date for an abandoned one
+	v.addProperties(r.Header)
+	if sum := v.Checksum; sum.Value != "" {
+		r.Header.Set(checksumPrefix+"Algorithm", sum.Algorithm)
+		if !sum.Composite && strings.HasPrefix(sum.Algorithm, "CRC") {
+			r.Header.Set(checksumPrefix+"Type", "FULL_OBJECT")
+		}
+	}
+	resp, err := s.Do(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	u := &Upload{Header: resp.Header, store: s, version: v}
+	return u, errors.Join(xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(u), resp.Body.Close())
+}
+
+// PutParts sends so many parts, several at a time. For each index, content opens the bytes of that part and passes
+// them to put. It may do so again after an error.
+func (u *Upload) PutParts(ctx context.Context, count, atOnce int,
+	content func(ctx context.Context, index int, put func(Body) error) error) error {
+	u.Parts = make([]minio.CompletePart, count)
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for i := range count {
+		g.Go(func() error { return content(ctx, i, func(body Body) error { return u.putPart(ctx, i, body) }) })
+	}
+	return g.Wait()
+}
+
+func (u *Upload) putPart(ctx context.Context, index int, body Body) error {
+	r := u.request(http.MethodPut)
+	r.Query.Set("partNumber", strconv.Itoa(index+1))
+	body.addTo(&r)
+	h, err := u.store.Send(ctx, r)
+	if err != nil {
+		return err
+	}
+	// Some stores confirm the encryption when the upload begins, and others with each part.
+	if u.version.Encrypted() && cmp.Or(u.Header.Get(EncryptionHeader), h.Get(EncryptionHeader)) == "" {
+		return errNotEncrypted
+	}
+	sum := func(algorithm string) string { return h.Get(checksumPrefix + algorithm) }
+	u.Parts[index] = minio.CompletePart{
+		PartNumber: index + 1, ETag: strings.Trim(h.Get("Etag"), `"`), ChecksumCRC32: sum("CRC32"),
+		ChecksumCRC32C: sum("CRC32C"), ChecksumSHA1: sum("SHA1"), ChecksumSHA256: sum("SHA256"),
+		ChecksumSHA512: sum("SHA512"), ChecksumMD5: sum("MD5"), ChecksumXXHash64: sum("XXHASH64"),
+		ChecksumXXHash3: sum("XXHASH3"), ChecksumXXHash128: sum("XXHASH128"),
+	}
+	return nil
+}
+
+func (u *Upload) request(method string) Request {
+	return Request{Method: method, Bucket: u.version.Bucket, Key: u.version.Key, Header: http.Header{},
+		Query: url.Values{"uploadId": {u.ID}}}
+}
+
+// Complete makes the parts a version, if the conditions If-Match and If-None-Match are met.
+func (u *Upload) Complete(ctx context.Context, conditions http.Header) error {
+	if err := u.store.Guard(); err != nil {
+		return err
+	}
+	v := u.version
+	o := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
+		SourceETag: v.ETag, SourceMTime: v.Date.UTC(), ReplicationRequest: true,
+	}}
+	if u.store.Replicates {
+		o.UserMetadata = map[string]string{api.ReplicaHeader: "true"}
+	}
+	if etag := conditions.Get("If-Match"); etag != "" {
+		o.SetMatchETag(strings.Trim(etag, `"`))
+	} else if etag := conditions.Get("If-None-Match"); etag != "" {
+		o.SetMatchETagExcept(etag)
+	}
+	done, err := u.store.Core.CompleteMultipartUpload(ctx, v.Bucket, v.Key, u.ID, u.Parts, o)
+	if err != nil {
+		return err
+	}
+	return v.checkID(done.VersionID)
+}
+
+// Abort ends the upload. If that fails, the store removes the upload later.
+func (u *Upload) Abort(ctx context.Context) { _, _ = u.store.Send(ctx, u.request(http.MethodDelete)) }

@@ -1,0 +1,166 @@
+package s3client
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/s3g/payload"
+)
+
+// Version describes a version of an object, or a delete marker, in a store. ACLs are not part of it, because they
+// have a different meaning in every store.
+type Version struct {
+	// A listing shows these fields.
+	Bucket, Key string
+	ID          string // "" in a bucket without versions
+	ETag        string // without quotes
+	Size        int64
+	Date        time.Time // listings may include fractions of a second, headers do not
+	Marker      bool
+
+	// These fields can only be set when the version is written.
+	Fixed        http.Header // the user's metadata, standard headers and the encryption
+	Checksum     Checksum
+	StorageClass string // for a write only; "": the default of the store
+
+	// These fields can change.
+	Tags      map[string]string
+	Tagged    bool // the store says that there are tags, which ReadTags returns
+	Retention Retention
+	LegalHold string // "ON", "OFF", or "" if the version has never had one, or the store does not tell
+
+	Replica bool // an import or a replication has written the version, not a client
+}
+
+// Checksum is a checksum of the content. It is composite if it is computed from the checksums of parts.
+type Checksum struct {
+	Algorithm, Value string
+	Composite        bool
+}
+
+// Retention is the zero value if there is none.
+type Retention struct {
+	Mode  string
+	Until time.Time
+}
+
+// At returns r, unless it ends within a minute after now. It then protects nothing for long, and may be refused.
+func (r Retention) At(now time.Time) Retention {
+	if r.Until.Before(now.Add(time.Minute)) {
+		return Retention{}
+	}
+	return r
+}
+
+// EncryptionHeader names the kind of encryption in Version.Fixed.
+const EncryptionHeader = "X-Amz-Server-Side-Encryption"
+
+const (
+	checksumPrefix    = "X-Amz-Checksum-"
+	lockMode          = "X-Amz-Object-Lock-Mode"
+	lockUntil         = "X-Amz-Object-Lock-Retain-Until-Date"
+	legalHold         = "X-Amz-Object-Lock-Legal-Hold"
+	encryptionContext = EncryptionHeader + "-Context"
+)
+
+// fixedHeaders are the fixed properties besides the user's metadata.
+var fixedHeaders = []string{
+	"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires",
+	"X-Amz-Website-Redirect-Location", EncryptionHeader, EncryptionHeader + "-Aws-Kms-Key-Id", encryptionContext,
+}
+
+// Encrypted reports whether the store encrypts the version with a key of its own.
+func (v Version) Encrypted() bool { return v.Fixed.Get(EncryptionHeader) != "" }
+
+// Held reports whether the version has a legal hold.
+func (v Version) Held() bool { return v.LegalHold == "ON" }
+
+// HasID reports whether the version has an id that no other content of its key can have.
+func (v Version) HasID() bool { return v.ID != "" && v.ID != "null" }
+
+// Request returns a request for the version, or for one of its documents, such as "tagging".
+func (v Version) Request(method, document string) Request {
+	r := Request{Method: method, Bucket: v.Bucket, Key: v.Key, Query: url.Values{}, Header: http.Header{}}
+	if v.ID != "" {
+		r.Query.Set("versionId", v.ID)
+	}
+	if document != "" {
+		r.Query.Set(document, "")
+	}
+	if method == http.MethodGet || method == http.MethodHead {
+		// Otherwise MinIO asks its own targets, such as this store, for what it lacks.
+		r.Header.Set("X-Minio-Source-Proxy-Request", "false")
+	}
+	return r
+}
+
+// DescribedBy returns what the response to a GET or HEAD says about the version. The response has no tags.
+func (v Version) DescribedBy(h http.Header) Version {
+	v = Version{
+		Bucket: v.Bucket, Key: v.Key, ID: v.ID, ETag: strings.Trim(h.Get("Etag"), `"`), Fixed: http.Header{},
+		Tagged: cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0", LegalHold: h.Get(legalHold),
+		Replica: h.Get("X-Amz-Replication-Status") == "REPLICA",
+	}
+	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // zero if the header is missing
+	v.Date, _ = http.ParseTime(h.Get("Last-Modified"))
+	for name, values := range h {
+		if strings.HasPrefix(name, "X-Amz-Meta-") || (slices.Contains(fixedHeaders, name) && values[0] != "") {
+			v.Fixed.Set(name, strings.Join(values, ","))
+		}
+	}
+	for _, algorithm := range payload.Algorithms() {
+		if value := h.Get(checksumPrefix + algorithm); value != "" {
+			v.Checksum = Checksum{algorithm, value, strings.Contains(value, "-")}
+		}
+	}
+	if until, err := time.Parse(time.RFC3339, h.Get(lockUntil)); err == nil {
+		v.Retention = Retention{h.Get(lockMode), until}
+	}
+	return v
+}
+
+// Head returns what the store has with the key and the id of v, without its tags.
+func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
+	r := v.Request(http.MethodHead, "")
+	if !s.Replicates { // with SSE-KMS, AWS shows a checksum only to those who may decrypt
+		r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
+	}
+	h, err := s.Send(ctx, r)
+	found := v.DescribedBy(h)
+	if v.ID != "" && Status(err) == http.StatusMethodNotAllowed {
+		found.Marker, err = true, nil
+	}
+	return found, err
+}
+
+// tagging is the document with the tags of a version.
+type tagging struct {
+	XMLName xml.Name `xml:"Tagging"`
+	TagSet  struct{ Tag []tag }
+}
+
+type tag struct{ Key, Value string }
+
+// ReadTags returns the tags that the version has in the store.
+func (s *Client) ReadTags(ctx context.Context, v Version) (map[string]string, error) {
+	resp, err := s.Do(ctx, v.Request(http.MethodGet, "tagging"))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	var doc tagging
+	err = xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(&doc)
+	tags := map[string]string{}
+	for _, t := range doc.TagSet.Tag {
+		tags[t.Key] = t.Value
+	}
+	return tags, err
+}

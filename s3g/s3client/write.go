@@ -1,0 +1,196 @@
+// A version is written with MinIO's headers for replication, so that Mini Ozone and MinIO keep its id, its date and
+// its ETag. Other stores ignore these headers.
+
+package s3client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/xml"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+)
+
+// Refusal is a reason why a version cannot be written, which another attempt would not change.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+const errNotEncrypted = Refusal("the target does not encrypt the object")
+
+// Body is the content of a version or of a part, with the digests by which the store verifies it.
+type Body struct {
+	Reader   io.Reader
+	Size     int64
+	MD5      string // in hexadecimal digits; any other text, such as the ETag of a multipart upload, is ignored
+	Checksum Checksum
+}
+
+func (b Body) addTo(r *Request) {
+	r.Body, r.Size = b.Reader, b.Size
+	if sum, err := hex.DecodeString(b.MD5); err == nil && len(sum) == md5.Size {
+		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
+	}
+	if b.Checksum.Value != "" && !b.Checksum.Composite {
+		r.Header.Set(checksumPrefix+b.Checksum.Algorithm, b.Checksum.Value)
+	}
+}
+
+// change returns a request that changes a version or one of its documents.
+func (s *Client) change(v Version, method, document string) Request {
+	r := v.Request(method, document)
+	if s.Replicates {
+		r.Header.Set(api.ReplicationHeader, "true")
+		r.Header.Set(api.ReplicaHeader, "true")
+		if v.ID != "" {
+			r.Header.Set("X-Amz-Replication-Status", "REPLICA")
+		}
+	}
+	return r
+}
+
+// dated is change for requests that add a version or a delete marker.
+func (s *Client) dated(v Version, method, document string) Request {
+	r := s.change(v, method, document)
+	r.Header.Set(api.ReplicationHeader, "true")
+	r.Header.Set(api.SourceDateHeader, v.Date.UTC().Format(time.RFC3339Nano))
+	if v.ETag != "" {
+		r.Header.Set(api.SourceETagHeader, v.ETag)
+	}
+	return r
+}
+
+// addProperties adds all that a listing does not show to the headers of a write, except for the checksum.
+func (v Version) addProperties(h http.Header) {
+	maps.Copy(h, v.Fixed)
+	if v.StorageClass != "" {
+		h.Set("X-Amz-Storage-Class", v.StorageClass)
+	}
+	if r := v.Retention.At(time.Now()); r.Mode != "" {
+		h.Set(lockMode, r.Mode)
+		h.Set(lockUntil, r.Until.UTC().Format(time.RFC3339Nano))
+	}
+	if v.Held() {
+		h.Set(legalHold, "ON")
+	}
+	if len(v.Tags) > 0 {
+		tags := url.Values{}
+		for name, value := range v.Tags {
+			tags.Set(name, value)
+		}
+		h.Set("X-Amz-Tagging", s3utils.QueryEncode(tags))
+	}
+}
+
+// Put writes a version with one request, if the conditions are met. A copy that should be encrypted and is not is
+// removed again.
+func (s *Client) Put(ctx context.Context, v Version, body Body, conditions http.Header) error {
+	r := s.dated(v, http.MethodPut, "")
+	v.addProperties(r.Header)
+	maps.Copy(r.Header, conditions)
+	body.Checksum = v.Checksum
+	body.addTo(&r)
+	h, err := s.Send(ctx, r)
+	if err != nil {
+		return err
+	}
+	if v.Encrypted() && h.Get(EncryptionHeader) == "" {
+		v.ID = h.Get("X-Amz-Version-Id") // the id that the store has chosen: a delete marker would only hide the copy
+		return errors.Join(errNotEncrypted, s.Remove(ctx, v, nil))
+	}
+	return v.checkID(h.Get("X-Amz-Version-Id"))
+}
+
+// checkID returns an error unless the store has given the version the id that it should have.
+func (v Version) checkID(given string) error {
+	if v.ID != "" && v.ID != cmp.Or(given, "null") {
+		return Refusal("the target has not kept the id of the version")
+	}
+	return nil
+}
+
+// PutMarker adds a delete marker, and confirms that the store has it. While its versioning is suspended, MinIO answers
+// with success and stores nothing.
+func (s *Client) PutMarker(ctx context.Context, v Version) error {
+	r := s.dated(v, http.MethodDelete, "")
+	r.Header.Set(api.SourceMarkerHeader, "true")
+	if _, err := s.Send(ctx, r); err != nil {
+		return err
+	}
+	stored, err := s.Head(ctx, v)
+	if Status(err) == http.StatusNotFound || (err == nil && !stored.Marker) {
+		return Refusal("the target has not kept the delete marker: is its versioning suspended?")
+	}
+	return err
+}
+
+// Remove deletes a version, or the key if v has no id. The headers are conditions or a bypass of the retention.
+func (s *Client) Remove(ctx context.Context, v Version, headers http.Header) error {
+	r := s.change(v, http.MethodDelete, "")
+	if v.ID == "" {
+		r = s.dated(v, http.MethodDelete, "")
+	}
+	maps.Copy(r.Header, headers)
+	_, err := s.Send(ctx, r)
+	switch minio.ToErrorResponse(err).Code {
+	case "NoSuchKey", "NoSuchVersion", "XMinioInvalidObjectName": // the store does not have it, or cannot
+		return nil
+	}
+	return err
+}
+
+// SetTags replaces the tags of a version. Like the locks, they have a request of their own: after a copy of a version
+// onto itself, which MinIO's replication uses, MinIO may store the version without its encryption.
+func (s *Client) SetTags(ctx context.Context, v Version, tags map[string]string) error {
+	var doc tagging
+	for key, value := range tags {
+		doc.TagSet.Tag = append(doc.TagSet.Tag, tag{key, value})
+	}
+	return s.putDocument(ctx, s.change(v, http.MethodPut, "tagging"), doc)
+}
+
+// SetRetention replaces the retention of a version. To shorten one in GOVERNANCE mode, or to change the mode, it
+// needs bypass.
+func (s *Client) SetRetention(ctx context.Context, v Version, to Retention, bypass bool) error {
+	type Retention struct {
+		Mode, RetainUntilDate string `xml:",omitempty"`
+	}
+	doc, r := Retention{Mode: to.Mode}, s.change(v, http.MethodPut, "retention")
+	if to.Mode != "" {
+		doc.RetainUntilDate = to.Until.UTC().Format(time.RFC3339Nano)
+	}
+	if bypass {
+		r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
+	}
+	return s.putDocument(ctx, r, doc)
+}
+
+// SetLegalHold sets the legal hold of a version to "ON" or "OFF".
+func (s *Client) SetLegalHold(ctx context.Context, v Version, status string) error {
+	type LegalHold struct{ Status string }
+	return s.putDocument(ctx, s.change(v, http.MethodPut, "legal-hold"), LegalHold{status})
+}
+
+func (s *Client) putDocument(ctx context.Context, r Request, doc any) error {
+	text, err := xml.Marshal(doc)
+	if err != nil {
+		return err
+	}
+	sum := md5.Sum(text)
+	Body{Reader: bytes.NewReader(text), Size: int64(len(text)), MD5: hex.EncodeToString(sum[:])}.addTo(&r)
+	_, err = s.Send(ctx, r)
+	return err
+}
