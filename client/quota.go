@@ -12,9 +12,6 @@ type Usage struct {
 	Objects uint64 // all versions, without delete markers
 
 	QuotaBytes, QuotaObjects uint64 // 0: no limit
-
-	// Incomplete: om is still counting the objects from before an upgrade.
-	Incomplete bool
 }
 
 // UsageScope selects the objects of a Usage: those of a bucket, else those of a volume, else
@@ -54,6 +51,5 @@ func scopeTo(s UsageScope) *ompb.UsageScope {
 func usageFrom(u *ompb.Usage) Usage {
 	return Usage{
 		Bytes: u.GetBytes(), Objects: u.GetObjects(), QuotaBytes: u.GetQuotaBytes(), QuotaObjects: u.GetQuotaObjects(),
-		Incomplete: u.GetIncomplete(),
 	}
 }

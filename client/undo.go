@@ -77,15 +77,15 @@ type UndoOptions struct {
 	At            Moment
 	Until         Moment // only keys that were changed between At and this moment; zero: all
 	Prefix        string
-	By            string // only keys that this user was the last to delete or overwrite; "": all
+	By            string // only the changes that this user has made last to each key; "": all
 	After         []byte // UndoPlan.Next of the previous page
 	Limit         int    // 0: 1000
 	ExpectedOwner string
 	// AcceptIncomplete plans with what is left, if versions of that moment may have been dropped.
 	AcceptIncomplete bool
 	ShortLived       bool // also bring back lock files and temporary keys
-	// Exact also deletes the keys that were created after At, and cuts off appends. If the moment is incomplete,
-	// no key is deleted, except those of By if versions were only dropped for lack of space.
+	// Exact also deletes the keys that were created after At, and cuts off appends. If versions of the moment were
+	// evicted or purged, it deletes only what By has uploaded. It is refused if the moment has left the undo window.
 	Exact bool
 	// DeletedID is the id of a deleted bucket with the same owner, from which the missing keys get their objects.
 	DeletedID uint64

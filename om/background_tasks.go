@@ -9,7 +9,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/tasks"
-	"github.com/mini-ozone/mini-ozone/om/usage"
 )
 
 // never is the interval of a task that runs once in each term, or when it says so itself.
@@ -45,7 +44,6 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			Batch: s.inTerm(func(_ context.Context, t *leaderState) error { return t.blocks.CompareReferences() }),
 		},
 		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
-		{Name: "count usage", Lane: rows, Batch: s.countUsage, Every: never},
 		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
 		{Name: "abort expired uploads", Lane: rules, Batch: s.byDate(s.lifecycle.AbortExpiredUploads), Every: cleanup},
 		{Name: "prune results", Lane: rules, Batch: s.byDate(s.pruneResults), Every: cleanup},
@@ -137,16 +135,6 @@ func (s *Server) oldestFreed() time.Duration {
 		return 0
 	})
 	return age
-}
-
-func (s *Server) countUsage(ctx context.Context) (bool, error) {
-	if _, err := s.leader(ctx); err != nil {
-		return false, err
-	}
-	if s.node.FeatureLevel() == 0 {
-		return false, tasks.ErrNotYet
-	}
-	return usage.Count(ctx, s.node)
 }
 
 func (s *Server) trimEvents(ctx context.Context, _ *leaderState) error {

@@ -32,7 +32,7 @@ func TestQuotaExceeded(t *testing.T) {
 	want("PUT", "/bucket/other", "x", 403, "QuotaExceeded")
 	want("DELETE", "/bucket/k", "", 204, "")
 	want("PUT", "/bucket/other", "x", 200, "")
-	if u, err := store.Usage(t.Context(), of); err != nil || u.Bytes != 1 || u.Objects != 1 || u.Incomplete {
+	if u, err := store.Usage(t.Context(), of); err != nil || u.Bytes != 1 || u.Objects != 1 {
 		t.Errorf("usage %+v, %v", u, err)
 	}
 }

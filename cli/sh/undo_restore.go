@@ -61,7 +61,7 @@ func (u *undo) eachPage(ctx context.Context, f func(*outcome, []client.UndoStep)
 		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
 			return result
 		}
-		o.After, result.incomplete = plan.Next, plan.Incomplete
+		o.After, result.incomplete = plan.Next, result.incomplete || plan.Incomplete
 		result.shortLived.Add(plan.ShortLived)
 		result.newer.Add(plan.Newer)
 		result.taken.Add(plan.Taken)
@@ -151,10 +151,8 @@ func (u *undo) verdict(o *outcome) error {
 	case o.taken.Count > 0 && u.command != "": // a merge asks only for the missing keys
 		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
 	case o.incomplete && u.options.Exact && u.options.By == "":
-		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. If space "+
-			"was short, add --by USER to delete those of one user", incompleteText)
-	case o.incomplete && u.options.Exact && o.undone["created"] == 0:
-		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted", incompleteText)
+		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. "+
+			"Add --by USER to delete those of one user", incompleteText)
 	case o.incomplete:
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
 	}

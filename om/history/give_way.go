@@ -77,15 +77,14 @@ func (s *Service) giveWay(ctx context.Context, a agenda, b bucket, d *demand) (s
 
 // thin continues a pass.
 func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *demand) (stop bool, err error) {
-	level := s.node.FeatureLevel()
-	if b.first == 0 || level < state.ThinningLevel || (p.maxLife > 0 && level < state.GuardLevel) {
+	if b.first == 0 {
 		return false, nil
 	}
 	resume := s.ledgerOf(b).resume
 	op := &ompb.ExpireHistory{
 		From:    []byte(max(string(resume[p]), string(table.RemovalKey(b.id, b.first, 0)))),
 		ToIndex: a.applied, WrittenFrom: max(b.first, a.old+1), MaxLifeNs: int64(p.maxLife),
-		KeepUndone: !p.undone && level >= state.UndoLevel,
+		KeepUndone: !p.undone,
 	}
 	if b.disposable { // its objects have the dates of the source, but are copies of today
 		op.WrittenFrom = 1

@@ -38,7 +38,6 @@ type Config struct {
 // Log is the replicated log with its tables, see raftnode.Node.
 type Log interface {
 	Leading() (term uint64, ok bool)
-	FeatureLevel() uint32
 	View(read func(*table.Txn) error) error
 	Change(ctx context.Context, req *ompb.Request) (*ompb.Response, error)
 }
@@ -91,12 +90,8 @@ func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 	return more, err
 }
 
-// Configure logs this om's default window, unless the metadata has it already, and ends a pause that an older om has
-// begun. The cluster keeps history from the first call at a feature level that supports it.
+// Configure logs this om's default window, unless the metadata has it already.
 func (s *Service) Configure(ctx context.Context) error {
-	if s.node.FeatureLevel() < state.HistoryLevel {
-		return nil
-	}
 	var all *ompb.ClusterHistory
 	err := s.node.View(func(tx *table.Txn) error {
 		all = table.ClusterHistory.Get(tx, nil)
@@ -106,7 +101,7 @@ func (s *Service) Configure(ctx context.Context) error {
 		return err
 	}
 	want := &ompb.ConfigureHistory{DefaultWindowNs: int64(s.cfg.Window)}
-	if all != nil && all.DefaultWindowNs == want.DefaultWindowNs && !all.Paused {
+	if all.GetDefaultWindowNs() == want.DefaultWindowNs {
 		return nil
 	}
 	_, err = s.node.Change(ctx, ompb.New(want))

@@ -58,7 +58,7 @@ func (s *Service) watch(a agenda) (more bool, err error) {
 			}
 			if all[b.id] = w; w.More || w.objects != b.Objects || w.bytes != b.Bytes {
 				state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, past []byte) {
-					if r.Since() <= a.old { // so the removal of a young object costs no read
+					if r.AddedIndex <= a.old { // so the removal of a young object costs no read
 						w.slow.add(r, table.Past.Head(tx, past))
 					}
 				})

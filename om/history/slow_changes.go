@@ -21,9 +21,9 @@ type userHour struct {
 	hour int64
 }
 
-// add counts the removal of a version if that was settled. An append changes only its date of modification.
+// add counts the removal of a version if that was settled.
 func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
-	if version == nil || r.TimeNs-version.CreatedNs < int64(settled) {
+	if version == nil || r.TimeNs-version.WrittenNs < int64(settled) {
 		return
 	}
 	id := userHour{r.User, r.TimeNs / int64(time.Hour)}

@@ -151,7 +151,7 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 		}
 	}
 	d := &ompb.KeyToDelete{
-		Key: v.Key, IfGenerationOrdinal: uint64(f.info.Ordinal) + 1,
+		Key: v.Key, IfSerial: f.info.Serial,
 		Condition: &ompb.Condition{IfGeneration: f.info.Generation},
 	}
 	switch verdict.Action {

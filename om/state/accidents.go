@@ -21,7 +21,7 @@ const (
 
 func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
-	if err = cmp.Or(err, c.checkHistory()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	list := cmp.Or(r.SoFar, &ompb.AccidentList{})
@@ -45,7 +45,7 @@ func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.Accid
 		}
 		rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
 		if strings.HasPrefix(r.Key, prefix) && !r.Unlisted && !r.Retagged && !rm.releasesLock(tx) {
-			addToAccident(list, r, rm.removed.generation)
+			addToAccident(list, r, rm.removed.index)
 			if each != nil {
 				each(r, rm.row())
 			}
@@ -59,7 +59,7 @@ func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.Accid
 // was written during an accident belongs to a later one, because the undo of this one would not bring it back.
 func addToAccident(list *ompb.AccidentList, r *ompb.Removal, index uint64) {
 	i := slices.IndexFunc(list.Accidents, func(a *ompb.Accident) bool {
-		existed := r.Since() < a.FirstIndex || r.CurrentSince == index // the latter: a noncurrent version
+		existed := r.AddedIndex < a.FirstIndex || r.CurrentSince == index // the latter: a noncurrent version
 		return r.TimeNs-a.LastNs <= int64(accidentPause) && existed && a.User == r.User
 	})
 	var a *ompb.Accident

@@ -44,8 +44,7 @@ func (c *call) setKeyACL(b *ompb.BucketInfo, r *ompb.SetKeyACL) (*ompb.Response,
 		checkACL(r.Acl)); err != nil {
 		return nil, err
 	}
-	v.Acl = r.Acl
-	c.changeInPlace(b, v)
-	c.emit(b, notification.ACLPut, v)
-	return keyResponse(b, v), nil
+	e := edit{old: v, new: proto.CloneOf(v), event: notification.ACLPut}
+	e.new.Acl = r.Acl
+	return c.changeKey(b, c.cause(), e)
 }

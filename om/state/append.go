@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"google.golang.org/protobuf/proto"
 )
@@ -14,38 +13,27 @@ import (
 // in S3 Express One Zone, each append is a part of the object, so its ETag is that of a multipart
 // object. The response is nil if the key does not exist and r may create it.
 func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
-	if err := c.inherit(b, r.Key); err != nil {
+	old := c.briefCurrent(b, r.Key)
+	if err := checkCondition(r.Condition, old); err != nil {
 		return nil, err
 	}
-	row := table.ObjectKey(b.Id, r.Key)
-	k := table.Keys.Brief(c.tx, row)
-	if err := checkCondition(r.Condition, k); err != nil {
-		return nil, err
-	}
-	if err := checkAppend(b, k, r); err != nil || k == nil {
+	if err := checkAppend(b, old, r); err != nil || old == nil {
 		return nil, err
 	}
 	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkEncryption(b, r.Encryption)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), false),
-		c.checkQuota(b, amount{bytes: int64(r.Size)})); err != nil {
+	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), false); err != nil {
 		return nil, err
 	}
-	if k.Appends == nil {
-		k = table.Keys.Get(c.tx, row)
+	k := proto.CloneOf(old)
+	if k.Appends == nil { // the first append reads all parts
+		k = c.current(b, r.Key)
 	}
 	p := &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt()}
-	if c.clusterHistory() != nil {
-		c.holdAge(k)
-		k.CurrentSince = currentSince(k)
-		p.Before = &ompb.BeforeAppend{
-			Index: c.index, Generation: k.Generation, Ordinal: k.Ordinal, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
-			Single: k.Appends == nil && len(k.Parts) == 0,
-		}
-		if FeatureLevel(c.tx) >= StrictLevel {
-			p.Before.User = c.actor()
-		}
+	p.Before = &ompb.BeforeAppend{
+		Index: c.index, User: c.actor(), Generation: k.Generation, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
+		Single: k.Appends == nil && len(k.Parts) == 0,
 	}
 	if proto.Size(p) > maxPart {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums and the user name of an append are too long")
@@ -54,14 +42,9 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	if err != nil {
 		return nil, err
 	}
-	k.Generation, k.Ordinal = c.index, c.tx.Ordinal(c.index)
 	k.ModifiedNs, k.Imported = c.now(), false
-	c.count(b, k.Key, amount{bytes: int64(r.Size)})
-	c.addReference(referenceOf(b, k), r.Blocks)
-	table.Keys.Extend(c.tx, c.index, row, k, &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts})
-	c.markWritten(b, k, true)
-	c.emit(b, createdEvent(r), k)
-	return keyResponse(b, k), nil
+	e := edit{old: old, new: k, appended: &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts}, event: createdEvent(r)}
+	return c.changeKey(b, byClient, e)
 }
 
 // checkAppend checks that the bytes of r can be added to k, which is nil if the key does not exist.
@@ -121,7 +104,7 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 // withoutAppends removes from a complete version what was appended to it after the raft index at, and
 // returns it. Of the checksums of an object with parts, only CRCs remain.
 func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
-	n := slices.IndexFunc(k.Parts, func(p *ompb.Part) bool { return p.Before.GetIndex() > at })
+	n := appendsAfter(k, at)
 	if n < 0 {
 		return k
 	}
@@ -135,8 +118,8 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 		cut, k.Blocks = cut-k.Blocks[last].Length, k.Blocks[:last]
 	}
 	before := k.Parts[n].Before
-	k.Generation, k.Ordinal, k.ModifiedNs, k.Etag = before.Generation, before.Ordinal, before.ModifiedNs, before.Etag
-	k.Parts, k.Appends, k.WrittenIndex = k.Parts[:n], nil, min(k.WrittenIndex, k.Generation)
+	k.Generation, k.ModifiedNs, k.Etag = max(before.Generation, k.AddedIndex), before.ModifiedNs, before.Etag
+	k.Parts, k.Appends = k.Parts[:n], nil
 	switch {
 	case n == 0:
 		k.Checksums = nil
@@ -148,14 +131,9 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	return k
 }
 
-// positionThen returns the position that a complete version had at a raft index, or its first one if it was written
-// later. Each append moves a version. The parts that it has got with a copy or a rename do not count.
-func positionThen(k *ompb.KeyInfo, at uint64) position {
-	p := positionOf(k)
-	for i := len(k.Parts) - 1; i >= 0 && p.generation > at && k.Parts[i].Before.GetIndex() == p.generation; i-- {
-		p = position{k.Parts[i].Before.Generation, k.Parts[i].Before.Ordinal}
-	}
-	return p
+// appendsAfter returns the index in k.Parts of the first part that was appended after a raft index, or -1.
+func appendsAfter(k *ompb.KeyInfo, at uint64) int {
+	return slices.IndexFunc(k.Parts, func(p *ompb.Part) bool { return p.Before.GetIndex() > at })
 }
 
 // joinChecksums returns the checksums of the concatenated parts. This is possible only for CRCs.

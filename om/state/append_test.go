@@ -92,8 +92,6 @@ func TestAppendRefused(t *testing.T) {
 	m.wants(change(func(r *ompb.CommitKey) { r.ModifiedNs = 5 }), ozerr.InvalidRequest)
 	m.wants(change(func(r *ompb.CommitKey) { r.Condition = &ompb.Condition{IfMatch: []string{"other"}} }), ozerr.PreconditionFailed)
 	m.wants(change(func(r *ompb.CommitKey) { r.Encryption = sealedBy("SSE-C", "s") }), ozerr.EncryptionRequired)
-	for m.must(countUsage(10)).GetUsage().Incomplete {
-	}
 	m.must(setQuota(ofBucket("bkt"), 15, 0))
 	m.wants(appendAt("bkt", "k", 10, block(2, 10)), ozerr.QuotaExceeded)
 	m.must(appendAt("bkt", "k", 10, block(2, 5)))

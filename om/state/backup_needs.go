@@ -7,19 +7,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// BackupLevel is the feature level from which om keeps ompb.BackupNeeds, notes that a replica is unchecked, and tells
-// the rows of a scan from those of changes.
-const BackupLevel = 6
-
 func (c *call) expectBackup(r *ompb.ExpectBackup) (*ompb.Response, error) {
 	c.changeBackupNeeds(func(n *ompb.BackupNeeds) { n.Continuous = r.Continuous })
 	return nil, nil
 }
 
 func (c *call) changeBackupNeeds(change func(*ompb.BackupNeeds)) {
-	if FeatureLevel(c.tx) >= BackupLevel {
-		needs := cmp.Or(table.Backup.Get(c.tx, nil), &ompb.BackupNeeds{})
-		change(needs)
-		table.Backup.Put(c.tx, nil, needs)
-	}
+	needs := cmp.Or(table.Backup.Get(c.tx, nil), &ompb.BackupNeeds{})
+	change(needs)
+	table.Backup.Put(c.tx, nil, needs)
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -13,7 +14,6 @@ type blockRow struct {
 	refs   uint32 // number of keys and parts that refer to the block
 	length uint64 // of the stored block, in bytes
 	crc    uint32 // CRC32C of the stored block
-	hasCRC bool   // false in rows of the first format
 }
 
 // reference names a version, a past version or a part in the reference rows of its blocks.
@@ -21,21 +21,14 @@ type reference []byte
 
 // The first byte of a reference says what it names.
 const (
-	nullReferenceKind    = 'K'
 	versionReferenceKind = 'V'
 	pastReferenceKind    = 'H'
 	partReferenceKind    = 'P'
 )
 
-// referenceOf returns the reference of a version. It does not change while the version exists. For a
-// null version it is derived from the key alone, so a replacement keeps blocks that it shares
-// with the old version.
+// referenceOf returns the reference of a version. It contains the serial, so no other version has the same one.
 func referenceOf(b *ompb.BucketInfo, v *ompb.KeyInfo) reference {
-	name := table.ObjectKey(b.Id, v.Key)
-	if v.VersionId == "" {
-		return append(reference{nullReferenceKind}, name...)
-	}
-	return append(append(reference{versionReferenceKind}, name...), positionOf(v).bytes()...)
+	return slices.Concat(reference{versionReferenceKind}, table.ObjectKey(b.Id, v.Key), orderOf(v).bytes())
 }
 
 func partReference(upload []byte, number uint32) reference {
@@ -61,23 +54,17 @@ func (c *call) blockRow(id blockID) (blockRow, bool) {
 
 // decodeBlockRow fails the transaction and returns false if the row is damaged.
 func decodeBlockRow(tx *table.Txn, v []byte) (blockRow, bool) {
-	if len(v) != 12 && len(v) != 16 {
+	if len(v) != 16 {
 		tx.Corrupt("block row")
 		return blockRow{}, false
 	}
-	row := blockRow{refs: binary.BigEndian.Uint32(v), length: binary.BigEndian.Uint64(v[4:]), hasCRC: len(v) == 16}
-	if row.hasCRC {
-		row.crc = binary.BigEndian.Uint32(v[12:])
-	}
-	return row, true
+	return blockRow{binary.BigEndian.Uint32(v), binary.BigEndian.Uint64(v[4:]), binary.BigEndian.Uint32(v[12:])}, true
 }
 
 func (c *call) putBlockRow(id blockID, row blockRow) {
 	v := binary.BigEndian.AppendUint32(make([]byte, 0, 16), row.refs)
 	v = binary.BigEndian.AppendUint64(v, row.length)
-	if row.hasCRC {
-		v = binary.BigEndian.AppendUint32(v, row.crc)
-	}
+	v = binary.BigEndian.AppendUint32(v, row.crc)
 	table.Blocks.Put(c.tx, id.row(), v)
 }
 
@@ -108,7 +95,7 @@ func (c *call) addReference(ref reference, bs []*commonpb.Block) {
 			continue
 		}
 		table.References.Put(c.tx, row, nil)
-		c.putBlockRow(id, blockRow{r.refs + 1, b.BlockLength, b.Crc32C, true})
+		c.putBlockRow(id, blockRow{r.refs + 1, b.BlockLength, b.Crc32C})
 	}
 }
 
@@ -135,16 +122,15 @@ func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 	}
 }
 
-// moveReferences replaces a reference that all the blocks have with another one. Those in keep get both.
-// For the others the number of references stays, so their rows are not even read.
-func (c *call) moveReferences(from, to reference, bs, keep []*commonpb.Block) {
-	kept := blockSet(keep)
+// moveReferences replaces a reference of the blocks with another one. The number of references stays, so the rows of
+// the blocks are not even read. A reference that is missing cannot be moved: its block gets a new one.
+func (c *call) moveReferences(from, to reference, bs []*commonpb.Block) {
 	for _, b := range uniqueBlocks(bs) {
-		if id := idOf(b); kept[id] {
-			c.addReference(to, []*commonpb.Block{b})
+		if row := append(idOf(b).row(), from...); table.References.Has(c.tx, row) {
+			table.References.Delete(c.tx, row)
+			table.References.Put(c.tx, append(idOf(b).row(), to...), nil)
 		} else {
-			table.References.Delete(c.tx, append(id.row(), from...))
-			table.References.Put(c.tx, append(id.row(), to...), nil)
+			c.addReference(to, []*commonpb.Block{b})
 		}
 	}
 }
@@ -168,7 +154,7 @@ func (c *call) releaseBlocks(r *ompb.ReleaseBlocks) (*ompb.Response, error) {
 		if _, known := c.blockRow(id); known || Container(c.tx, id.container) == nil {
 			continue
 		}
-		c.putBlockRow(id, blockRow{0, b.BlockLength, b.Crc32C, true})
+		c.putBlockRow(id, blockRow{0, b.BlockLength, b.Crc32C})
 		c.free(id, b.BlockLength)
 	}
 	return nil, nil

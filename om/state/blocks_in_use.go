@@ -108,7 +108,7 @@ func (u BlockUse) before(other BlockUse) bool {
 // checksum come from an object that refers to the block, so that the block can still be repaired.
 func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
 	b := &ompb.ContainerBlock{
-		Local: u.Local, Length: u.row.length, Crc32C: u.row.crc, HasCrc: u.row.hasCRC, Freed: !u.InUse(),
+		Local: u.Local, Length: u.row.length, Crc32C: u.row.crc, HasCrc: u.hasRow, Freed: !u.InUse(),
 	}
 	if u.hasRow {
 		return b

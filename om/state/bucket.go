@@ -101,7 +101,6 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		}
 	}
 	c.addBucket(v, b)
-	c.startUsage(b)
 	return bucketResponse(b), nil
 }
 

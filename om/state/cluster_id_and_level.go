@@ -23,9 +23,6 @@ func (c *call) initCluster(r *ompb.InitCluster) (*ompb.Response, error) {
 		return nil, nil
 	case "":
 		table.Cluster.Put(c.tx, nil, []byte(r.ClusterId))
-		if r.FeatureLevel > 0 {
-			table.Usage.Put(c.tx, clusterUsage(), &ompb.Usage{Incomplete: HasBuckets(c.tx)})
-		}
 		return c.setFeatureLevel(&ompb.SetFeatureLevel{Level: r.FeatureLevel})
 	}
 	return nil, ozerr.New(ozerr.InvalidRequest, "the cluster already has the id %s", ClusterID(c.tx))

@@ -15,6 +15,14 @@ func keyResponse(b *ompb.BucketInfo, k *ompb.KeyInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Bucket: briefBucket(b), Key: brief(k)}}}
 }
 
+// changeKey makes one edit, and returns the response with its new version.
+func (c *call) changeKey(b *ompb.BucketInfo, why cause, e edit) (*ompb.Response, error) {
+	if err := c.change(b, why, e); err != nil {
+		return nil, err
+	}
+	return keyResponse(b, e.new), nil
+}
+
 // briefBucket returns b without its ACL, to keep stored responses small.
 func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 	if b.Acl == nil {
@@ -28,18 +36,9 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 // brief removes what can be large from k, because responses are stored as rows, and what only om needs.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	k.Blocks, k.Parts, k.Acl, k.Appends = nil, nil, nil, nil
-	k.Latest, k.Imported, k.Replicated, k.CurrentSince, k.WrittenIndex, k.Writer = false, false, false, 0, 0, ""
+	k.Latest, k.Imported, k.Replicated, k.Writer, k.ByUndo = false, false, false, "", false
+	k.OrderNs, k.Origin, k.WrittenIndex, k.WrittenNs, k.AddedIndex, k.CurrentSince = 0, 0, 0, 0, 0, 0
 	return k
-}
-
-// putKey stores a new version of a key, whose blocks and locks must have been checked. If
-// it is a copy from another store, modified is the date of the original, else 0. The default
-// retention of the bucket also counts from that date.
-func (c *call) putKey(b *ompb.BucketInfo, k *ompb.KeyInfo, old previous, modified int64) {
-	k.CreatedNs = cmp.Or(modified, c.now())
-	k.ModifiedNs, k.Imported, k.Replicated = k.CreatedNs, modified != 0, c.req.Replicated
-	k.Retention = retentionFor(b, k.Retention, cmp.Or(modified, c.latest()))
-	c.putNewest(b, k, old)
 }
 
 func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
@@ -48,14 +47,7 @@ func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 			return response, err
 		}
 	}
-	old, err := c.checkReplace(b, r.Key, r.Condition)
-	if err != nil {
-		return nil, err
-	}
-	if old.imported, err = c.placeImported(b, r.Key, r.VersionId, r.ModifiedNs, r.Condition); err != nil {
-		return nil, err
-	}
-	err = errors.Join(checkMeta(r.Meta), checkDigests(r.Etag, r.Checksums), checkReplication(r.Replication),
+	err := errors.Join(checkMeta(r.Meta), checkDigests(r.Etag, r.Checksums), checkReplication(r.Replication),
 		checkEncryption(b, r.Encryption))
 	if err != nil {
 		return nil, err
@@ -68,12 +60,15 @@ func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 		Checksums: r.Checksums, Blocks: r.Blocks, Replication: r.Replication, Encryption: r.Encryption,
 		Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
 	}
-	if err := errors.Join(checkProtection(b, k, c.earliest()),
-		c.checkQuota(b, sizeOf(k).minus(old.freed()))); err != nil {
+	if err := checkProtection(b, k, c.earliest()); err != nil {
 		return nil, err
 	}
-	c.putKey(b, k, old, r.ModifiedNs)
-	c.emit(b, createdEvent(r), k)
+	w := write{
+		version: k, condition: r.Condition, original: original{r.VersionId, r.ModifiedNs}, event: createdEvent(r),
+	}
+	if err := c.writeVersion(b, w); err != nil {
+		return nil, err
+	}
 	return keyResponse(b, k), nil
 }
 

@@ -42,21 +42,16 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if err != nil {
 		return nil, err
 	}
-	old, err := c.checkReplace(b, r.Key, r.Condition)
+	if err := c.reserveMoves(blocks - len(k.Blocks)); err != nil { // those of the parts that are not listed
+		return nil, err
+	}
+	err = c.writeVersion(b, write{
+		version: k, condition: r.Condition, original: original{u.info.VersionId, r.ModifiedNs},
+		prepaid: sizeOfParts(stored), event: notification.CreatedMultipart,
+	})
 	if err != nil {
 		return nil, err
 	}
-	if old.imported, err = c.placeImported(b, r.Key, u.info.VersionId, r.ModifiedNs, r.Condition); err != nil {
-		return nil, err
-	}
-	if err := c.checkQuota(b, sizeOf(k).minus(old.freed()).minus(u.size(stored))); err != nil {
-		return nil, err
-	}
-	if err := c.reserveMoves(blocks); err != nil {
-		return nil, err
-	}
-	c.putKey(b, k, old, r.ModifiedNs)
-	c.emit(b, notification.CreatedMultipart, k)
 	c.closeUpload(u, stored)
 	c.keepCompleted(u.row(), &ompb.UploadInfo{
 		InitiatedNs:     u.info.InitiatedNs,

@@ -26,10 +26,6 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if err := checkCondition(r.SourceCondition, src); err != nil {
 		return nil, err
 	}
-	old, err := c.checkReplace(to, r.Key, r.Condition)
-	if err != nil {
-		return nil, err
-	}
 	encryption, err := copiedEncryption(to, r, src.Encryption)
 	if err != nil {
 		return nil, err
@@ -52,19 +48,17 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if len(r.Checksums) > 0 {
 		k.Checksums = r.Checksums
 	}
-	err = errors.Join(checkDigests(k.Etag, k.Checksums), checkMeta(k.Meta), checkProtection(to, k, c.earliest()),
-		c.checkQuota(to, sizeOf(k).minus(old.freed())))
+	err = errors.Join(checkDigests(k.Etag, k.Checksums), checkMeta(k.Meta), checkProtection(to, k, c.earliest()))
 	if err != nil {
 		return nil, err
 	}
-	if err := c.reserveMoves(len(k.Blocks)); err != nil {
+	if from.Id == to.Id && r.SourceKey == r.Key { // a change of a file's mode must not end the protection of its bytes
+		k.WrittenIndex, k.WrittenNs = src.WrittenIndex, src.WrittenNs
+	}
+	w := write{version: k, condition: r.Condition, event: notification.CreatedCopy}
+	if err := c.writeVersion(to, w); err != nil {
 		return nil, err
 	}
-	if from.Id == to.Id && r.SourceKey == r.Key {
-		c.keepAge(k, src)
-	}
-	c.putKey(to, k, old, 0)
-	c.emit(to, notification.CreatedCopy, k)
 	response := keyResponse(to, k)
 	if from.Versioning != "" {
 		response.GetKey().SourceVersionId = versionName(src)
@@ -77,8 +71,7 @@ func (c *call) copySource(b *ompb.BucketInfo, r *ompb.CopyKey) (*ompb.KeyInfo, e
 	if r.SourceAt == nil {
 		return c.existingObject(b, r.SourceKey, r.SourceVersionId)
 	}
-	v, _, err := c.objectAt(b, r.SourceKey, r.SourceVersionId, r.SourceAt)
-	return v, err
+	return c.objectAt(b, r.SourceKey, r.SourceVersionId, r.SourceAt)
 }
 
 // copiedMeta returns the source's metadata with the replacements from the request. As in AWS,

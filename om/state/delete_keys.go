@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -33,9 +34,7 @@ func (c *call) deleteKeys(r *ompb.DeleteKeys) (*ompb.Response, error) {
 		if len(out.Results) == 0 && errors.Is(err, ozerr.Unavailable) {
 			return nil, err
 		}
-		if result.Error = errorResponse(err); err == nil {
-			c.emitDeleted(b, result, r.Lifecycle)
-		}
+		result.Error = errorResponse(err)
 		out.Results = append(out.Results, result)
 	}
 	return &ompb.Response{Result: &ompb.Response_Deletes{Deletes: out}}, nil
@@ -48,38 +47,37 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 	if d.OnlyLoneMarker || d.OnlyNoncurrent {
 		return ozerr.New(ozerr.InvalidRequest, "the request needs a version id")
 	}
-	old, err := c.checkReplace(b, d.Key, d.Condition)
-	r.Existed = old.cur != nil
-	if err != nil {
+	cur, why := c.current(b, d.Key), c.cause()
+	r.Existed = cur != nil
+	if err := cmp.Or(checkKey(d.Key), checkCondition(d.Condition, cur), checkSerial(d, cur)); err != nil {
 		return err
 	}
-	if err := checkOrdinal(d, old.cur); err != nil {
-		return err
-	}
-	if old.cur == nil && d.MustExist {
+	switch {
+	case cur == nil && d.MustExist:
 		return ozerr.New(ozerr.KeyNotFound, "the key does not exist")
+	case b.Versioning == "":
+		if err := checkForeignID(b, d.MarkerId); err != nil || cur == nil {
+			return err
+		}
+		return c.change(b, why, edit{old: cur, event: why.deletionEvent(false)})
 	}
-	if old.imported, err = c.placeImported(b, d.Key, d.MarkerId, d.ModifiedNs, d.Condition); err != nil {
-		return err
+	marker := c.newMarker(d.Key)
+	// No client has written the marker that a lifecycle rule puts over a copy, so an import may remove it.
+	marker.Imported = why == byLifecycle && cur.GetImported()
+	err := c.writeVersion(b, write{
+		version: marker, condition: d.Condition, original: original{d.MarkerId, d.ModifiedNs},
+		event: why.deletionEvent(true),
+	})
+	if err == nil {
+		r.VersionId, r.DeleteMarker, r.MarkerAdded = versionName(marker), true, true
 	}
-	if b.Versioning != "" {
-		m := c.putMarker(b, d.Key, old, d.ModifiedNs)
-		r.VersionId, r.DeleteMarker, r.MarkerAdded = versionName(m), true, true
-		return nil
-	}
-	if old.cur != nil {
-		c.remove(b, old.cur, nil)
-	}
-	return nil
+	return err
 }
 
 // deleteVersion permanently removes one version. If it was the newest, the next older one takes
 // its place. As in AWS, a version that does not exist is not an error.
 func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.DeleteResult) error {
 	if err := checkKey(d.Key); err != nil {
-		return err
-	}
-	if err := c.inherit(b, d.Key); err != nil {
 		return err
 	}
 	if d.VersionId == nullVersion || isVersionID(d.VersionId) {
@@ -99,37 +97,26 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 	if err := c.checkPlace(b, d, v); err != nil {
 		return err
 	}
-	if err := c.removable(v, d.BypassGovernance); err != nil {
-		return err
-	}
-	r.DeleteMarker = v.DeleteMarker
-	c.removeVersion(b, v, nil)
-	return nil
+	why := c.cause()
+	err := c.change(b, why, edit{old: v, bypass: d.BypassGovernance, event: why.deletionEvent(false)})
+	r.DeleteMarker = err == nil && v.DeleteMarker
+	return err
 }
 
-// checkPlace checks the conditions about the position of v among the versions of its key.
+// checkPlace checks the conditions of lifecycle rules about v and its place among the versions of its key.
 func (c *call) checkPlace(b *ompb.BucketInfo, d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
-	if err := checkOrdinal(d, v); err != nil {
-		return err
-	}
-	if d.OnlyNoncurrent && c.isNewest(b, v) {
+	switch {
+	case d.OnlyNoncurrent && c.isNewest(b, v):
 		return ozerr.New(ozerr.PreconditionFailed, "the version is the newest of its key")
-	}
-	if d.OnlyLoneMarker && (!v.DeleteMarker || !c.isNewest(b, v) || c.nextOlder(b, v.Key, positionOf(v)) != nil) {
+	case d.OnlyLoneMarker && (!v.DeleteMarker || !c.isNewest(b, v) || c.nextOlder(b, v) != nil):
 		return ozerr.New(ozerr.PreconditionFailed, "the version is not a delete marker without older versions")
 	}
-	return nil
+	return checkSerial(d, v)
 }
 
-// isNewest reports whether v, which find returned, is the newest version of its key.
-func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
-	return positionOf(c.newest(b, v.Key)) == positionOf(v)
-}
-
-// checkOrdinal completes Condition.if_generation, because one raft entry can contain several writes
-// of a key.
-func checkOrdinal(d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
-	if n := d.IfGenerationOrdinal; n != 0 && v != nil && uint64(v.Ordinal)+1 != n {
+// checkSerial completes Condition.if_generation, because one raft entry can contain several writes of a key.
+func checkSerial(d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
+	if d.IfSerial != 0 && v != nil && v.Serial != d.IfSerial {
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since it was read")
 	}
 	return nil

@@ -7,9 +7,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// versionRow returns the name of the version's row in table.Versions.
-func versionRow(b *ompb.BucketInfo, v *ompb.KeyInfo) []byte {
-	return table.VersionKey(b.Id, v.Key, v.Generation, v.Ordinal)
+// versionRow returns the name of a row in table.Versions.
+func versionRow(b *ompb.BucketInfo, key string, o order) []byte {
+	return table.VersionKey(b.Id, key, o.ns, o.serial)
 }
 
 // rowOf returns the table and the row of a version that find returned.
@@ -17,96 +17,107 @@ func rowOf(b *ompb.BucketInfo, v *ompb.KeyInfo) (table.KeyTable, []byte) {
 	if isCurrent(v) {
 		return table.Keys, table.ObjectKey(b.Id, v.Key)
 	}
-	return table.Versions, versionRow(b, v)
+	return table.Versions, versionRow(b, v.Key, orderOf(v))
 }
 
-// isCurrent reports whether v, which find returned, is in table.Keys.
-func isCurrent(v *ompb.KeyInfo) bool { return v.Latest && !v.DeleteMarker }
+// isCurrent reports whether v, which find returned or which is nil, is in table.Keys.
+func isCurrent(v *ompb.KeyInfo) bool { return v.GetLatest() && !v.DeleteMarker }
 
-// find returns a version of a key, or nil. id "" stands for the current version, which is never a
-// delete marker; other ids can be those of delete markers. Latest is set for the current
-// version. The id may have either spelling.
+// latest marks v, which may be nil, as the newest version of its key.
+func latest(v *ompb.KeyInfo) *ompb.KeyInfo {
+	if v != nil {
+		v.Latest = true
+	}
+	return v
+}
+
+// current returns the complete current version of a key, or nil. In a fork, it may still be in the source.
+func (c *call) current(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
+	return c.versionAt(b, key, present)
+}
+
+// briefCurrent is current for callers that do not need the blocks and the parts.
+func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
+	if c.inSource(b, key) {
+		return c.current(b, key)
+	}
+	return latest(table.Keys.Brief(c.tx, table.ObjectKey(b.Id, key)))
+}
+
+// find returns a complete version of a key, or nil. id "" stands for the current version, which is never a delete
+// marker; other ids can be those of delete markers, and may have either spelling. Latest is set for the current
+// version.
 func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
+	if id == "" || (b.Versioning == "" && id == nullVersion) {
+		return c.current(b, key)
+	}
 	v := c.findExactly(b, key, id)
-	if v != nil || !isVersionID(id) || FeatureLevel(c.tx) < ReplicationLevel {
+	if v != nil || !isVersionID(id) {
 		return v
 	}
 	return c.findExactly(b, key, versionid.Other(id))
 }
 
 func (c *call) findExactly(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
-	row := table.ObjectKey(b.Id, key)
-	if id == "" {
-		return c.current(row)
+	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, key)); cur != nil && versionName(cur) == id {
+		return c.current(b, key)
 	}
-	if cur := table.Keys.Head(c.tx, row); cur != nil && versionName(cur) == id {
-		return c.current(row)
+	o, found := parseVersionID(id)
+	if !found {
+		o, found = c.storedOrder(table.VersionIDs, table.VersionIDKey(b.Id, key, id))
 	}
-	if b.Versioning == "" {
+	if !found {
 		return nil
 	}
-	p, own := parseVersionID(id)
-	switch {
-	case id == nullVersion:
-		p = c.places(b, key).null
-	case !own:
-		p = c.foreignPosition(b, key, id)
+	if v := table.Versions.Get(c.tx, versionRow(b, key, o)); v != nil && versionName(v) == id {
+		return v
 	}
-	v := table.Versions.Get(c.tx, table.VersionKey(b.Id, key, p.generation, p.ordinal))
-	if v == nil || versionName(v) != id {
-		return nil
-	}
-	return v
+	return nil
 }
 
-func (c *call) current(row []byte) *ompb.KeyInfo {
-	v := table.Keys.Get(c.tx, row)
-	if v != nil {
-		v.Latest = true
+// findByOrder returns the complete version that has an order, or nil.
+func (c *call) findByOrder(b *ompb.BucketInfo, key string, o order) *ompb.KeyInfo {
+	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, key)); cur != nil && orderOf(cur) == o {
+		return c.current(b, key)
 	}
-	return v
+	return table.Versions.Get(c.tx, versionRow(b, key, o))
 }
 
-// places holds the positions of two versions of a key in table.Versions: the null version, and the
-// newest version if it is a delete marker. A position is never reused, so it may stay when
-// its row is removed. The marker is ignored if there is a current version, so that a PUT does
-// not need to update it.
-type places struct{ null, marker position }
-
-func (c *call) places(b *ompb.BucketInfo, key string) (p places) {
-	raw, ok := table.Places.Get(c.tx, table.ObjectKey(b.Id, key))
-	switch {
-	case ok && len(raw) == 2*positionSize:
-		p.null, p.marker = decodePosition(raw), decodePosition(raw[positionSize:])
-	case ok:
-		c.tx.Corrupt("places row")
+// storedOrder returns the order in a row of table.VersionIDs or table.Markers, and whether the row exists.
+func (c *call) storedOrder(rows table.Raw, row []byte) (order, bool) {
+	raw, ok := rows.Get(c.tx, row)
+	if ok && len(raw) == orderSize {
+		return decodeOrder(raw), true
 	}
-	return p
+	if ok {
+		c.tx.Corrupt("order of a version")
+	}
+	return order{}, false
 }
 
-func (c *call) putPlaces(b *ompb.BucketInfo, key string, p places) {
-	table.Places.Put(c.tx, table.ObjectKey(b.Id, key), append(p.null.bytes(), p.marker.bytes()...))
-}
-
-// newest returns the head of the newest version of a key, which may be a delete marker, or nil.
+// newest returns the head of the newest stored version of a key, which may be a delete marker, or nil.
 func (c *call) newest(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
-	v := table.Keys.Head(c.tx, table.ObjectKey(b.Id, key))
-	if v == nil && b.Versioning != "" {
-		p := c.places(b, key).marker
-		v = table.Versions.Head(c.tx, table.VersionKey(b.Id, key, p.generation, p.ordinal))
+	row := table.ObjectKey(b.Id, key)
+	if v := table.Keys.Head(c.tx, row); v != nil || b.Versioning == "" {
+		return latest(v)
 	}
-	if v != nil {
-		v.Latest = true
+	if o, ok := c.storedOrder(table.Markers, row); ok {
+		return latest(table.Versions.Head(c.tx, versionRow(b, key, o)))
 	}
-	return v
+	return nil
 }
 
-// nextOlder returns the head of the newest version in table.Versions that is older than p, or
-// nil.
-func (c *call) nextOlder(b *ompb.BucketInfo, key string, p position) *ompb.KeyInfo {
-	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, key))
+// isNewest reports whether v, which find returned, is the newest version of its key.
+func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
+	return v.Latest || (v.DeleteMarker && sameVersion(c.newest(b, v.Key), v))
+}
+
+// nextOlder returns the head of the newest version in table.Versions that is older than v, or nil. The search starts
+// at v, so that it does not have to skip the rows of removed newer versions.
+func (c *call) nextOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
+	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
-	if !it.Seek(append(table.VersionKey(b.Id, key, p.generation, p.ordinal), 0)) {
+	if !it.Seek(append(versionRow(b, v.Key, orderOf(v)), 0)) {
 		return nil
 	}
 	return table.Versions.DecodeHead(it)
@@ -114,9 +125,6 @@ func (c *call) nextOlder(b *ompb.BucketInfo, key string, p position) *ompb.KeyIn
 
 // existingObject returns a version, see find. A missing version or a delete marker is an error.
 func (c *call) existingObject(b *ompb.BucketInfo, key, id string) (*ompb.KeyInfo, error) {
-	if err := c.inherit(b, key); err != nil {
-		return nil, err
-	}
 	v := c.find(b, key, id)
 	switch {
 	case v == nil:

@@ -78,13 +78,14 @@ func (c *call) inSource(b *ompb.BucketInfo, key string) bool {
 }
 
 // forked turns a version of the source, or nil, into that of the fork b. It returns nil if the fork leaves the version
-// out. The generation stays, so that conditions hold whether or not the key has been copied.
+// out. The serial and the generation stay, so that conditions hold whether or not the key has been copied.
 func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	owners := b.Fork.Filter.GetOwners()
 	if v == nil || (len(owners) > 0 && !slices.Contains(owners, v.Owner)) {
 		return nil
 	}
-	v.Owner, v.Writer, v.Acl, v.VersionId, v.CurrentSince = b.Owner, "", nil, "", b.Fork.CreatedIndex
+	v.Owner, v.Writer, v.ByUndo, v.Acl, v.VersionId = b.Owner, "", false, nil, ""
+	v.AddedIndex, v.CurrentSince = b.Fork.CreatedIndex, b.Fork.CreatedIndex
 	v.Retention, v.LegalHold, v.LegalHoldOff = nil, false, false
 	if v.Meta != nil && b.Fork.Filter.GetNoTags() {
 		v.Meta.Tags = nil
@@ -95,54 +96,22 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 // inherit copies a key to a fork before its turn, so that a change finds it there. Clients cannot see the
 // difference, so it does not matter if the change fails afterwards.
 func (c *call) inherit(b *ompb.BucketInfo, key string) error {
-	if b.Fork == nil || checkKey(key) != nil || !c.inSource(b, key) {
+	if !c.inSource(b, key) {
 		return nil
 	}
-	if v := c.storedAt(b.Fork.SourceId, key, b.Fork.SourceIndex); v != nil {
-		if err := c.copyToFork(b, v); err != nil {
-			return err
-		}
+	if err := c.copyToFork(b, c.storedAt(b.Fork.SourceId, key, b.Fork.SourceIndex)); err != nil {
+		return err
 	}
 	table.Inherited.Put(c.tx, table.ObjectKey(b.Id, key), nil)
 	return nil
 }
 
-// passToForks makes the forks that are being copied from source inherit a key. Tags change in place, so the forks
-// would otherwise see the change. After Unavailable, a retry continues with the remaining forks.
-func (c *call) passToForks(source *ompb.BucketInfo, key string) error {
-	if copyingForks(c.history(source)) == 0 {
-		return nil
-	}
-	var copying []*ompb.BucketRef
-	for _, h := range table.Histories.Scan(c.tx, nil, table.U64(source.Id)) { // forks are newer than their source
-		if h.Copying {
-			copying = append(copying, &ompb.BucketRef{Volume: h.Volume, Bucket: h.Bucket})
-		}
-	}
-	for _, ref := range copying {
-		b, err := c.bucket(ref, "")
-		if err == nil && b.Fork.GetSourceId() == source.Id {
-			c.moved = 0
-			err = c.inherit(b, key)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
+// copyToFork stores a version of the source in the fork b, unless the fork leaves it out.
 func (c *call) copyToFork(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
-	if err := c.reserveMoves(len(v.Blocks)); err != nil {
-		return err
-	}
 	if v = forked(b, v); v == nil {
 		return nil
 	}
-	c.count(b, v.Key, sizeOf(v))
-	c.addReference(referenceOf(b, v), v.Blocks)
-	table.Keys.Put(c.tx, c.index, table.ObjectKey(b.Id, v.Key), v)
-	return nil
+	return c.change(b, byFork, edit{new: v})
 }
 
 func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {

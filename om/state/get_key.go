@@ -11,7 +11,7 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 	result := &ompb.KeyResult{Bucket: b, Locations: map[uint64]*ompb.Replicas{}}
 	var err error
 	if r.At != nil {
-		result.Key, result.AtIndex, err = c.objectAt(b, r.Key, r.VersionId, r.At)
+		result.Key, err = c.objectAt(b, r.Key, r.VersionId, r.At)
 	} else if result.Key = c.requested(b, r); result.Key == nil {
 		err = noVersion(r.Key, r.VersionId)
 	}
@@ -36,14 +36,9 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 
 // requested returns the version or the delete marker that r names in the present, or nil.
 func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
-	switch {
-	case b.Fork != nil && (r.VersionId == "" || r.VersionId == nullVersion):
-		return c.versionAt(b, r.Key, present)
-	case r.Brief && r.VersionId == "":
-		if k = table.Keys.Brief(c.tx, table.ObjectKey(b.Id, r.Key)); k != nil {
-			k.Latest = true
-		}
-	default:
+	if r.Brief && r.VersionId == "" {
+		k = c.briefCurrent(b, r.Key)
+	} else {
 		k = c.find(b, r.Key, r.VersionId)
 	}
 	if k == nil && r.VersionId == "" {

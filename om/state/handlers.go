@@ -17,7 +17,6 @@ var changes = newHandlers(
 	inBucket((*call).deleteBucket),
 	inBucket((*call).setBucket),
 	handle((*call).setQuota),
-	handle((*call).countUsage),
 
 	// Keys
 	inSharedBucket((*call).commitKey),

@@ -13,55 +13,20 @@ import (
 // MaxWindow is the longest undo window.
 const MaxWindow = 366 * 24 * time.Hour
 
-// clusterHistory returns what the histories of all buckets share. It is nil until ConfigureHistory,
-// which needs a feature level. Until then, changes must write the same rows as in an older om.
-func (c *call) clusterHistory() *ompb.ClusterHistory { return table.ClusterHistory.Get(c.tx, nil) }
-
-// checkHistory returns an error if the cluster keeps no history yet.
-func (c *call) checkHistory() error {
-	switch {
-	case c.clusterHistory() != nil:
-		return nil
-	case FeatureLevel(c.tx) < HistoryLevel:
-		return ozerr.New(ozerr.NotSupported,
-			"buckets have no history until all oms are upgraded and `ozone admin om finalize` was run")
-	}
-	return ozerr.New(ozerr.Unavailable, "om has not begun to keep the history of buckets, try again")
-}
-
-// HistoryLevel is the feature level from which a cluster can keep history.
-const HistoryLevel = 2
-
-// ThinningLevel is the feature level from which the history can be thinned, and an undo renews dates.
-const ThinningLevel = 3
-
-// UndoLevel is the feature level of exact undos, of accidents, and of forks with a lifetime or a filter.
-const UndoLevel = 4
-
-// GuardLevel is the feature level from which om keeps objects out of the folders of snapshots, snapshots keep tags, and
-// thinning prefers short-lived versions.
-const GuardLevel = 4
-
-// StrictLevel is the feature level from which appends have a user and an age of their own, and S3 clients can neither
-// end a schedule of snapshots nor hide their list.
-const StrictLevel = 6
-
-// AgeLevel is the feature level from which no change in place makes a version seem younger, an undo replaces no
-// null version that has been a noncurrent one, and no copy from another store passes for an old version.
-const AgeLevel = 7
-
 // Guarded is for how long a past version stays whatever S3 clients do, if it was at least as old.
 const Guarded = 24 * time.Hour
 
+// clusterHistory returns what the histories of all buckets share. Change it only if a Put follows.
+func (c *call) clusterHistory() *ompb.ClusterHistory {
+	if all := table.ClusterHistory.Get(c.tx, nil); all != nil {
+		return all
+	}
+	return &ompb.ClusterHistory{}
+}
+
 func (c *call) configureHistory(r *ompb.ConfigureHistory) (*ompb.Response, error) {
 	all := c.clusterHistory()
-	if all == nil {
-		all = &ompb.ClusterHistory{}
-		if NextID(c.tx, "block") > 1 { // objects were written before, and their past is unknown
-			all.OldestNs = nextSecond(c.latest())
-		}
-	}
-	all.DefaultWindowNs, all.Paused = r.DefaultWindowNs, r.Paused
+	all.DefaultWindowNs = r.DefaultWindowNs
 	table.ClusterHistory.Put(c.tx, nil, all)
 	return nil, nil
 }
@@ -88,8 +53,7 @@ func Window(all *ompb.ClusterHistory, h *ompb.BucketHistory) time.Duration {
 
 // windowOpen reports whether what is removed now stays for the undo window.
 func (c *call) windowOpen(h *ompb.BucketHistory) bool {
-	all := c.clusterHistory()
-	return all != nil && !all.Paused && Window(all, h) > 0
+	return Window(c.clusterHistory(), h) > 0
 }
 
 // AddsToUndoWindow reports whether the request deletes, renames or completes an object in a bucket that keeps what is
@@ -101,7 +65,7 @@ func AddsToUndoWindow(tx *table.Txn, req *ompb.Request) bool {
 	}
 	c := &call{tx: tx, req: req}
 	b, err := c.sharedBucket(ref, "")
-	return err == nil && c.clusterHistory() != nil && Window(c.clusterHistory(), c.history(b)) > 0
+	return err == nil && Window(c.clusterHistory(), c.history(b)) > 0
 }
 
 // keepsHistory reports whether a version that is removed now can become a past version.
@@ -135,9 +99,6 @@ func BucketPath(b *ompb.BucketInfo) string {
 // historyInfo describes the history of a bucket for a response.
 func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
 	all, h := c.clusterHistory(), c.history(b)
-	if all == nil {
-		return nil
-	}
 	info := &ompb.HistoryInfo{
 		WindowNs: int64(Window(all, h)), DefaultWindow: h.WindowNs == nil,
 		Objects: h.Objects, Bytes: h.Bytes, Snapshots: h.Snapshots, Schedule: h.Schedule, ForkedFrom: h.ForkedFrom,

@@ -129,9 +129,7 @@ func (h *history) commitKey() {
 	case 3: // use a block of another object
 		if len(h.truth.committed) > 0 {
 			blocks = append(blocks, block(rapid.SampledFrom(slices.Sorted(maps.Keys(h.truth.committed))).Draw(h.T, "stolen"), 10))
-			if want == "" && !h.truth.forgotten[blocks[len(blocks)-1].Id.Local] {
-				want = ozerr.InvalidRequest
-			}
+			want = h.expect(b, ozerr.InvalidRequest)
 			if h.truth.forgotten[blocks[len(blocks)-1].Id.Local] {
 				return // clients do not commit a block so late
 			}
@@ -142,8 +140,8 @@ func (h *history) commitKey() {
 	if v.mode, v.until, v.hold = h.protection(); v.mode != "" {
 		op.Retention = &ompb.Retention{Mode: v.mode, UntilNs: v.until}
 	}
-	if op.LegalHold = v.hold; want == "" && !bucket.lock && (v.hold || v.mode != "") {
-		want = ozerr.NoObjectLock
+	if op.LegalHold = v.hold; want != ozerr.InvalidRequest && want != ozerr.BucketNotFound && !bucket.lock && (v.hold || v.mode != "") {
+		want = ozerr.NoObjectLock // arguments are checked before conditions
 	}
 	now := h.next()
 	resp := h.send(req, want)
@@ -187,7 +185,7 @@ func (h *history) createUpload() {
 	b, k := h.bucket(), h.key()
 	resp := h.send(createUpload(b, k), h.expect(b, ""))
 	if id := resp.GetUpload().GetUploadId(); id != "" {
-		h.truth.uploads[id] = &mupload{b, k, map[uint32]*mversion{}, false, h.truth.counting}
+		h.truth.uploads[id] = &mupload{b, k, map[uint32]*mversion{}, false}
 	}
 }
 
@@ -322,7 +320,7 @@ func (h *history) forget() {
 func (h *history) run(n int) {
 	ops := []func(){
 		h.createBucket, h.deleteBucket, h.commitKey, h.commitKey, h.commitKey, h.appendKey, h.appendKey, h.deleteKeys, h.deleteKeys, h.copyKey,
-		h.renameKey, h.setVersioning, h.setObjectLock, h.setKeyLock, h.setTags, h.createUpload, h.commitPart, h.commitPart, h.commitPart, h.completeUpload, h.abortUpload, h.release, h.forget, h.countUsage,
+		h.renameKey, h.setVersioning, h.setObjectLock, h.setKeyLock, h.setTags, h.createUpload, h.commitPart, h.commitPart, h.commitPart, h.completeUpload, h.abortUpload, h.release, h.forget,
 	}
 	for range n {
 		ops[rapid.IntRange(0, len(ops)-1).Draw(h.T, "op")]()

@@ -103,7 +103,7 @@ func (h *hostile) honest(m *machine, upload string) *ompb.Request {
 		setBucket("bkt", &ompb.SetBucket{Change: document}),
 		{Op: &ompb.Request_SetKeyLock{SetKeyLock: lock}}, {Op: &ompb.Request_SetKeyTags{SetKeyTags: tags}}, {Op: &ompb.Request_SetKeyAcl{SetKeyAcl: acl}},
 		{Op: &ompb.Request_SetUser{SetUser: &ompb.SetUser{Name: "u"}}}, {Op: &ompb.Request_DeleteUser{DeleteUser: &ompb.DeleteUser{Name: "u"}}},
-		configureHistory(time.Hour, false), configureHistory(time.Hour, false), createSnapshot("bkt", "k"), deleteSnapshot("bkt", "k"),
+		configureHistory(time.Hour), configureHistory(time.Hour), createSnapshot("bkt", "k"), deleteSnapshot("bkt", "k"),
 		fork("bkt", "new", atSnapshot("k")), fork("bkt", "new", atTime(m.now)), copyFork("new", 1), rename("new", "k", "other"),
 		restoreKeys(ref("bkt"), m.do(plan).GetUndoPlan().GetSteps()), plan, purge("bkt", "", true), expireHistory(1, m.index), undelete(2, ""),
 		getAt("bkt", "k", atIndex(m.index-1)), {Op: &ompb.Request_ListKeys{ListKeys: &ompb.ListKeys{Ref: ref("bkt"), At: atIndex(9)}}},

@@ -93,7 +93,7 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 		case !ok || kind == "" || name == "" || len(d.Name) > maxIAMName || !validText(d.Name):
 			return ozerr.New(ozerr.InvalidArgument, "%.40q is not the name of an IAM document", d.GetName())
 		case kind+"/" == userDocument &&
-			(!c.validIAMName(name) || (c.reserved(name) && !table.Users.Has(c.tx, []byte(name)))):
+			(!validIAMName(name) || reserved(name)):
 			return ozerr.New(ozerr.InvalidArgument, "%.40q is not a user name", name)
 		case len(d.Content) > maxIAMContent:
 			return ozerr.New(ozerr.InvalidArgument, "an IAM document of %d bytes, at most %d",
@@ -109,7 +109,7 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 		for _, k := range d.Keys {
 			document, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+k.GetId()))
 			taken := table.Users.Has(c.tx, []byte(k.GetId())) || (len(document) > 0 && !changed[string(document)])
-			if !c.validIAMName(k.GetId()) || len(k.SealedSecret) > maxSealed || taken || seen[k.Id] {
+			if !validIAMName(k.GetId()) || len(k.SealedSecret) > maxSealed || taken || seen[k.Id] {
 				return ozerr.New(ozerr.UserAlreadyExists, "the access key %.40q is not valid or exists", k.GetId())
 			}
 			seen[k.Id] = true

@@ -134,3 +134,17 @@ func TestForeignIDs(t *testing.T) {
 		m.wants(v.request(), ozerr.InvalidArgument)
 	}
 }
+
+// However many copies arrive in falling order, each one that is acknowledged exists.
+func TestNoCopyOverwritesAnother(t *testing.T) {
+	m := testMachine(t)
+	m.must(setVersions("bkt", enabled))
+	var acknowledged int
+	for i := range 600 {
+		v := copied{id: fmt.Sprintf("%036d", i), date: m.now - int64(i)*int64(time.Hour), local: uint64(i + 1)}
+		acknowledged += btoi(m.do(v.request()).Error == nil)
+	}
+	if got := len(m.versionsOf()); got != acknowledged {
+		t.Errorf("%d versions were acknowledged, and %d exist", acknowledged, got)
+	}
+}

@@ -36,14 +36,14 @@ func (w *versionWalk) seekKey(name string) {
 	w.inOlder = w.older.Seek(table.NamePrefix(w.bucket.Id, name))
 }
 
-// seekOlder moves to the first version after the one at p. That version may have become the
+// seekOlder moves to the first version after the one with an order. That version may have become the
 // current one in the meantime.
-func (w *versionWalk) seekOlder(key string, p position) {
+func (w *versionWalk) seekOlder(key string, o order) {
 	w.seekKey(key)
-	if w.inKeys && table.Keys.Name(w.keys) == key && !positionOf(table.Keys.DecodeHead(w.keys)).older(p) {
+	if w.inKeys && table.Keys.Name(w.keys) == key && !orderOf(table.Keys.DecodeHead(w.keys)).older(o) {
 		w.inKeys = w.keys.Next()
 	}
-	w.inOlder = w.older.Seek(append(table.VersionKey(w.bucket.Id, key, p.generation, p.ordinal), 0))
+	w.inOlder = w.older.Seek(append(versionRow(w.bucket, key, o), 0))
 }
 
 // key returns the key of the next version, "" at the end.
@@ -116,24 +116,21 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 }
 
 // startInKey moves to the first version after the given one. That version may no longer exist,
-// because clients delete what they have listed. The position of a removed null version, or of one
+// because clients delete what they have listed. The order of a removed null version, or of one
 // with an id of another store, is unknown, so the listing then starts with all versions of the key.
 func (w *versionWalk) startInKey(key, id string) error {
-	p, ok := parseVersionID(id)
-	switch {
-	case ok:
-	case key == "" || (id != nullVersion && !isVersionID(id)):
+	if key == "" || (id != nullVersion && !isVersionID(id)) {
 		return ozerr.New(ozerr.InvalidArgument, "invalid version id %.40q of key %.40q to continue from", id, key)
-	default:
-		v := w.c.find(w.bucket, key, id)
-		if v == nil {
-			w.seekKey(key)
-			return nil
-		}
-		p = positionOf(v)
 	}
-	w.seekOlder(key, p)
-	if newest := w.c.newest(w.bucket, key); newest != nil && !positionOf(newest).older(p) {
+	o, known := parseVersionID(id)
+	if v := w.c.find(w.bucket, key, id); v != nil {
+		o = orderOf(v)
+	} else if !known {
+		w.seekKey(key)
+		return nil
+	}
+	w.seekOlder(key, o)
+	if newest := w.c.newest(w.bucket, key); newest != nil && !orderOf(newest).older(o) {
 		w.last = key // the previous page had its latest version
 	}
 	return nil

@@ -18,7 +18,6 @@ type model struct {
 	forgotten map[uint64]bool
 	next      uint64 // fresh block
 
-	counting, counted bool // usage: whether counting has begun, and has reached the end
 }
 
 // mbucket has the versions of each key, the newest first. Keys without versions are not in the map.
@@ -71,7 +70,6 @@ type mupload struct {
 	bucket, key string
 	parts       map[uint32]*mversion
 	completed   bool
-	counted     bool // in the usage
 }
 
 func newModel() *model {

@@ -26,7 +26,7 @@ func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) 
 // the first one was dated, so they all count for that second.
 func (c *call) noteMoment() {
 	all, second := c.clusterHistory(), seconds(c.latest())
-	if all == nil || second == all.LastSecond {
+	if second == all.LastSecond {
 		return
 	}
 	all.LastSecond, all.LastIndex = second, c.index
@@ -57,29 +57,31 @@ func (c *call) indexAt(ns int64) uint64 {
 // resolve returns the raft index of the state that at names, if the bucket has had that state and still has all of it.
 func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 	index, incomplete, err := c.resolveWhatIsLeft(b, at)
-	h, asked := c.history(b), seconds(at.GetTimeNs())*int64(time.Second)
-	switch {
-	case err != nil || c.checkExisted(b, at) != nil:
-		return 0, cmp.Or(err, c.checkExisted(b, at))
-	case at.GetIndex() > index && FeatureLevel(c.tx) >= StrictLevel: // it would be a second name for the present
+	switch err = cmp.Or(err, c.checkInWindow(b, at, index)); {
+	case err != nil:
+		return 0, err
+	case at.GetIndex() > index: // it would be a second name for the present
 		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", at.GetIndex())
 	case !incomplete || at.GetSnapshot() != "": // a purge has erased objects in it on purpose
 		return index, nil
-	case asked != 0 && asked < c.clusterHistory().OldestNs, hasExpired(h, index):
-		return 0, ozerr.New(ozerr.HistoryExpired, "the history of bucket %s goes back only to %s", b.Name,
-			formatNS(max(c.clusterHistory().OldestNs, h.OldestNs)))
 	}
 	return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
-		`from %s on; "ozone undo" brings back what is left of earlier times`, b.Name, formatNS(h.ThinnedNs))
+		`from %s on; "ozone undo" brings back what is left of earlier times`, b.Name, formatNS(c.history(b).ThinnedNs))
 }
 
-// checkExisted returns an error if at is a time before the bucket was created.
-func (c *call) checkExisted(b *ompb.BucketInfo, at *ompb.At) error {
-	if at.GetTimeNs() == 0 || seconds(at.GetTimeNs()) > seconds(b.CreatedNs) || FeatureLevel(c.tx) < UndoLevel {
-		return nil
+// checkInWindow returns an error if at, whose raft index is index, is before the creation of the bucket or has left
+// its undo window.
+func (c *call) checkInWindow(b *ompb.BucketInfo, at *ompb.At, index uint64) error {
+	h, ns, oldest := c.history(b), at.GetTimeNs(), c.clusterHistory().OldestNs
+	switch {
+	case ns != 0 && seconds(ns) <= seconds(b.CreatedNs):
+		return ozerr.New(ozerr.HistoryExpired, `bucket %s exists only since %s; if an earlier one had this name, `+
+			`"ozone undo %[1]s" shows it`, b.Name, formatNS(nextSecond(b.CreatedNs)))
+	case (ns != 0 && ns < oldest) || hasExpired(h, index):
+		return ozerr.New(ozerr.HistoryExpired, "the history of bucket %s goes back only to %s", b.Name,
+			formatNS(max(oldest, h.OldestNs)))
 	}
-	return ozerr.New(ozerr.HistoryExpired, `bucket %s exists only since %s; if an earlier one had this name, `+
-		`"ozone undo %[1]s" shows it`, b.Name, formatNS(nextSecond(b.CreatedNs)))
+	return nil
 }
 
 func formatNS(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339) }
@@ -97,9 +99,6 @@ func isThinned(h *ompb.BucketHistory, index uint64) bool {
 // resolveWhatIsLeft returns the raft index of the state that at names, and whether versions of that state may have been
 // dropped. For a time before all moments, it is the index of the oldest one.
 func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64, incomplete bool, err error) {
-	if err := c.checkHistory(); err != nil {
-		return 0, false, err
-	}
 	all, h, index := c.clusterHistory(), c.history(b), c.newestIndex()
 	switch p := at.GetPoint().(type) {
 	case *ompb.At_Snapshot:

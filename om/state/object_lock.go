@@ -1,8 +1,9 @@
 package state
 
 import (
-	"errors"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -74,17 +75,16 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	if b.ObjectLock == nil {
 		return nil, ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", b.Name)
 	}
-	v, err := c.existingObject(b, r.Key, r.VersionId)
+	old, err := c.existingObject(b, r.Key, r.VersionId)
 	if err != nil {
 		return nil, err
 	}
+	v := proto.CloneOf(old)
 	switch change := r.Change.(type) {
 	case *ompb.SetKeyLock_LegalHold:
 		v.LegalHold, v.LegalHoldOff = change.LegalHold, !change.LegalHold
 	case *ompb.SetKeyLock_Retention:
-		err := errors.Join(checkRetention(change.Retention, c.earliest()),
-			checkRetentionChange(v.Retention, change.Retention, c.earliest(), r.BypassGovernance))
-		if err != nil {
+		if err := checkRetention(change.Retention, c.earliest()); err != nil {
 			return nil, err
 		}
 		if v.Retention = change.Retention; v.Retention.GetMode() == "" {
@@ -93,8 +93,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
 	}
-	c.changeInPlace(b, v)
-	return keyResponse(b, v), nil
+	return c.changeKey(b, c.cause(), edit{old: old, new: v, bypass: r.BypassGovernance})
 }
 
 // checkRetentionChange checks a change of the retention. A retention in effect can always be

@@ -77,19 +77,12 @@ func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 	if b == nil {
 		return nil, nil
 	}
-	switch name[0] {
-	case pastReferenceKind:
+	if name[0] == pastReferenceKind {
 		key := table.Removals.Get(r.c.tx, name[1:]).GetKey()
 		return b, table.Past.Get(r.c.tx, pastVersion{b.Id, key, lastPosition(name)}.row())
-	case nullReferenceKind:
-		return b, r.c.find(b, string(name[9:]), nullVersion)
 	}
-	end := len(name) - positionSize
-	key, p := string(name[9:end]), decodePosition(name[end:])
-	if v := r.c.current(table.ObjectKey(b.Id, key)); v != nil && positionOf(v) == p {
-		return b, v
-	}
-	return b, table.Versions.Get(r.c.tx, table.VersionKey(b.Id, key, p.generation, p.ordinal))
+	end := len(name) - orderSize
+	return b, r.c.findByOrder(b, string(name[9:end]), decodeOrder(name[end:]))
 }
 
 // part describes a part of an upload like a version, and returns its number.

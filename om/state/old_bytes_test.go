@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"math/big"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -48,8 +47,7 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 		}
 	}
 	r := &ompb.PlanUndo{Ref: ref(s.bucket), At: at, AcceptIncomplete: true, Exact: s.IntN(2) == 0, ShortLived: true}
-	thinned := s.IntN(2) == 0
-	if thinned {
+	if s.IntN(2) == 0 {
 		m.thin(s.bucket, young)
 		s.log = append(s.log, "thinning")
 	}
@@ -69,8 +67,7 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 			t.Errorf("seed %d: %s:%d is lost after %q, exact %v, by %q", seed, v.Key, v.Size, s.log, r.Exact, r.By)
 		}
 	}
-	// The young delete markers that thinning drops are all that says who has uncovered a version.
-	if got := m.listAt(s.bucket, "", nil, 0); r.Exact && (r.By == "" || !thinned) && complete && !slices.Equal(got, keys) {
+	if got := m.listAt(s.bucket, "", nil, 0); r.Exact && complete && !slices.Equal(got, keys) {
 		t.Errorf("seed %d: the keys are %q, want %q, after %q", seed, got, keys, s.log)
 	}
 }
@@ -135,7 +132,7 @@ func (s *scribbler) tag(key, id string) *ompb.Request {
 	return ompb.New(&ompb.SetKeyTags{Ref: ref(s.bucket), Key: key, VersionId: id, Tags: map[string]string{"a": "b"}})
 }
 
-// forge sends the requests of a replication that take the position, the id or the identity of v. Some may fail.
+// forge sends the requests of a replication that take the date, the id or the content of v. Some may fail.
 func (s *scribbler) forge(v *ompb.KeyInfo) {
 	do := func(req *ompb.Request) *ompb.Response { return s.m.do(by("mallory", req)) }
 	dated := func(id string, date int64) *ompb.KeyInfo {
@@ -156,9 +153,8 @@ func (s *scribbler) forge(v *ompb.KeyInfo) {
 		do(req)
 		do(abort(s.bucket, v.Key, id))
 	case "id": // its own, and the one that an undo would give it instead
-		next := (&call{req: &ompb.Request{}}).newVersionID(position{v.Generation, v.Ordinal + 1})
 		dated(versionid.Other(versionName(v)), s.m.now)
-		dated(versionid.Other(next), s.m.now)
+		dated(versionid.Other(orderOf(v).versionID()), s.m.now)
 	case "place":
 		do(setVersions(s.bucket, enabled))
 		for _, k := range s.versions() {
@@ -166,19 +162,8 @@ func (s *scribbler) forge(v *ompb.KeyInfo) {
 				do(removeVersion(s.bucket, k.Key, versionName(k)))
 			}
 		}
-		number := func(k *ompb.KeyInfo) int64 { return positionOf(k).number().Int64() }
-		older, newer := &ompb.KeyInfo{}, dated("", 1e18)
-		for i := 0; i < 8 && number(newer) != number(v); i++ {
-			d := big.NewInt(newer.ModifiedNs - older.ModifiedNs)
-			d.Mul(d, big.NewInt(number(v)-number(older))).Div(d, big.NewInt(number(newer)-number(older)))
-			if k := dated("", older.ModifiedNs+d.Int64()+1); number(k) < number(v) {
-				older = k
-			} else if do(s.tag(v.Key, k.VersionId)); s.IntN(2) == 0 {
-				do(removeVersion(s.bucket, v.Key, newer.VersionId))
-				return
-			} else {
-				newer = k
-			}
+		if twin := dated("", v.OrderNs); s.IntN(2) == 0 {
+			do(s.tag(v.Key, twin.GetVersionId()))
 		}
 	}
 }
@@ -204,7 +189,7 @@ func TestAppendToAnUncoveredVersion(t *testing.T) {
 	}
 }
 
-// A copy from another store gets an old position if it has an old date. It has not existed at that time.
+// A copy from another store is an old version if it has an old date. It has not existed at that time.
 func TestBackdatedVersionIsYoung(t *testing.T) {
 	m := undoMachine(t)
 	m.must(setVersions("bkt", enabled))
@@ -234,17 +219,6 @@ func TestUndoKeepsAnOldNullVersionThatWasRenamed(t *testing.T) {
 	m.wantKeys("bkt", nil, "k 2")
 	if v := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; v.Size != 1 {
 		t.Error(v)
-	}
-}
-
-// Empty copies from another store, which were written in one raft entry, may differ only in their metadata.
-func TestVersionsWithOtherMetadataAreNotTheSame(t *testing.T) {
-	tx, end := undoMachine(t).view()
-	defer end()
-	c, a := &call{tx: tx}, &ompb.KeyInfo{Meta: &ompb.KeyMeta{Metadata: map[string]string{"name": "a"}}}
-	tagged := &ompb.KeyInfo{Meta: &ompb.KeyMeta{Metadata: a.Meta.Metadata, Tags: map[string]string{"t": "1"}}}
-	if c.sameData(a, &ompb.KeyInfo{}) || !c.sameData(a, tagged) {
-		t.Error("metadata must count, and tags must not")
 	}
 }
 

@@ -27,15 +27,9 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 			return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 		}
 		from, to := walks[0].take(key), walks[1].take(key)
-		if from != to && (!sameObject(from, to) || writtenIndex(from) != writtenIndex(to)) {
+		if from != to && !sameObject(from, to) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})
 		}
 		diff.Next = key
 	}
-}
-
-// sameObject reports whether two versions come from the same write, for example because one is the other
-// after an undo. It is false if one is nil.
-func sameObject(a, b *ompb.KeyInfo) bool {
-	return a != nil && b != nil && a.CreatedNs == b.CreatedNs && a.Etag == b.Etag && a.Size == b.Size
 }

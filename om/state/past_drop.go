@@ -22,13 +22,13 @@ type removal struct {
 }
 
 func (r removal) pinned(h *ompb.BucketHistory) bool {
-	return pinned(h, r.GetCurrentSince(), r.removed.generation)
+	return pinned(h, r.GetCurrentSince(), r.removed.index)
 }
 
 // NextRemoval returns the raft index of the first removal of a bucket from a row on, 0 if there is none.
 func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 	for row := range table.Removals.Scan(tx, table.U64(bucket), from) {
-		return lastPosition(row).generation
+		return lastPosition(row).index
 	}
 	return 0
 }
@@ -61,7 +61,7 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 			out.Next = rm.removalRow()
 			break
 		} else if !thins {
-			loseStates(h, rm.removed.generation, rm.TimeNs)
+			loseStates(h, rm.removed.index, rm.TimeNs)
 		} else {
 			c.noteThinned(h, rm, written)
 		}
@@ -76,7 +76,7 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 // dropAppends cuts off what was appended to a past version from a raft index on. Only its older bytes are protected:
 // otherwise a writer could keep any number of new bytes for a day, by appending them to old objects.
 func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *ompb.Dropped) {
-	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from || FeatureLevel(c.tx) < StrictLevel {
+	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from {
 		return
 	}
 	whole := table.Past.Get(c.tx, rm.row())
@@ -84,11 +84,6 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	if c.moved = 0; v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
 		return
 	}
-	p := positionOf(whole) // a copy stays the same version
-	if rm.Erased && FeatureLevel(c.tx) >= AgeLevel {
-		p = positionThen(whole, from-1) // an undo puts it back there
-	}
-	v.Generation, v.Ordinal = p.generation, p.ordinal
 	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
 	table.Past.Delete(c.tx, rm.row())
 	table.Past.Put(c.tx, c.index, rm.row(), v)
@@ -97,27 +92,27 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	c.noteThinned(h, rm, from)
 }
 
-// lifeOf returns the writtenIndex of a past version, and its age in nanoseconds when it was removed.
+// lifeOf returns the raft index at which a past version was written, and its age in nanoseconds when it was removed.
 func (c *call) lifeOf(rm removal) (written uint64, life int64) {
 	v := table.Past.Head(c.tx, rm.row())
-	return min(rm.GetCurrentSince(), writtenIndex(v)), rm.GetTimeNs() - v.GetModifiedNs()
+	return v.GetWrittenIndex(), rm.GetTimeNs() - v.GetWrittenNs()
 }
 
 // noteThinned records that the states from the raft index written up to a removal lack its version.
 func (c *call) noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 	first := h.ThinnedIndex <= h.OldestIndex // of those that still matter
-	if (first || written < h.ThinnedFrom) && FeatureLevel(c.tx) >= GuardLevel {
+	if first || written < h.ThinnedFrom {
 		h.ThinnedFrom = written
 	}
-	if rm.removed.generation > h.ThinnedIndex {
-		h.ThinnedIndex, h.ThinnedNs = rm.removed.generation, nextSecond(rm.TimeNs)
+	if rm.removed.index > h.ThinnedIndex {
+		h.ThinnedIndex, h.ThinnedNs = rm.removed.index, nextSecond(rm.TimeNs)
 	}
 }
 
 // removals returns a page of the removals from a row up to a raft index, and the first one of the next page.
 func (c *call) removals(bucket uint64, from []byte, to uint64) (found []removal) {
 	for row, rm := range table.Removals.Scan(c.tx, table.U64(bucket), from) {
-		if lastPosition(row).generation > to || len(found) > dropPage {
+		if lastPosition(row).index > to || len(found) > dropPage {
 			break
 		}
 		found = append(found, removal{pastVersion{bucket, rm.Key, lastPosition(row)}, rm})
@@ -133,7 +128,7 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 		return nil, err
 	}
 	out, h := &ompb.Dropped{}, c.history(b)
-	if copyingForks(h) > 0 && (r.Snapshots || FeatureLevel(c.tx) < UndoLevel) {
+	if copyingForks(h) > 0 && r.Snapshots {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later", b.Name)
 	}
 	snapshots := Snapshots(c.tx, b.Id)
@@ -150,11 +145,11 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 			out.Next = p.row()
 			break
 		} else if c.markIncomplete(b, showing); r.Prefix == "" {
-			loseStates(h, p.removed.generation, rm.GetTimeNs())
-		} else if FeatureLevel(c.tx) >= GuardLevel {
-			h.PurgedIndex = max(h.PurgedIndex, p.removed.generation)
+			loseStates(h, p.removed.index, rm.GetTimeNs())
+		} else {
+			h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
 		}
-		if out.Objects > dropped && len(blocks) > 0 && FeatureLevel(c.tx) >= StrictLevel {
+		if out.Objects > dropped && len(blocks) > 0 {
 			firstBlocks = append(firstBlocks, blocks[0].Id)
 		}
 	}
@@ -163,7 +158,7 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 			out.Shared++
 		}
 	}
-	if out.Next == nil && FeatureLevel(c.tx) >= GuardLevel {
+	if out.Next == nil {
 		out.Forks = c.forksOf(b)
 	}
 	// Also if nothing was dropped: the backup may have what the bucket did not keep.
@@ -177,12 +172,12 @@ func (r removal) shownBy(snapshots []*ompb.SnapshotInfo) []*ompb.SnapshotInfo {
 	from := func(index uint64) int {
 		return sort.Search(len(snapshots), func(i int) bool { return snapshots[i].Index >= index })
 	}
-	return snapshots[from(r.GetCurrentSince()):from(r.removed.generation)]
+	return snapshots[from(r.GetCurrentSince()):from(r.removed.index)]
 }
 
 func (c *call) markIncomplete(b *ompb.BucketInfo, snapshots []*ompb.SnapshotInfo) {
 	for _, s := range snapshots {
-		if !s.Incomplete && FeatureLevel(c.tx) >= GuardLevel {
+		if !s.Incomplete {
 			s.Incomplete = true
 			table.Snapshots.Put(c.tx, table.ObjectKey(b.Id, s.Name), s)
 		}

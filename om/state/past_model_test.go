@@ -35,7 +35,7 @@ func TestModelOfThePast(t *testing.T) {
 		p := &pastModel{history: &history{T: rt, m: newMachine(rt, db), truth: newModel()}, floor: map[*mbucket]uint64{},
 			closed: map[*mbucket]bool{}, deleted: map[uint64]*mbucket{}, ids: map[*mbucket]uint64{}}
 		defer p.m.flush()
-		p.m.must(configureHistory(time.Hour, false))
+		p.m.must(configureHistory(time.Hour))
 		p.m.must(createBucket("vol", "second", "alice", true))
 		p.m.must(setVersions("second", enabled))
 		p.truth.buckets["second"] = &mbucket{versioning: enabled, keys: map[string][]*mversion{}}
@@ -138,7 +138,7 @@ func (p *pastModel) remember(second int64) {
 	s := &mstate{p.m.index, second, map[*mbucket]*mbucket{}, map[*mbucket]map[string]*mversion{}}
 	for name, b := range p.truth.buckets {
 		if p.ids[b] == 0 {
-			p.ids[b] = p.m.bucketInfo(name).Id
+			p.ids[b], p.floor[b] = p.m.bucketInfo(name).Id, s.index // earlier times are refused
 		}
 		s.buckets[b], s.current[b] = &mbucket{keys: map[string][]*mversion{}}, map[string]*mversion{}
 		for key, versions := range b.keys {
@@ -411,7 +411,7 @@ func (p *pastModel) readVersions(name string, known *mbucket, listed []*ompb.Key
 	for _, head := range p.m.must(listVersions(&ompb.ListVersions{Ref: ref(name)})).GetVersions().Versions {
 		k := p.m.must(getVersion(name, head.Key, versionName(head))).GetKey().Key
 		v := known.find(k.Key, versionName(k))
-		if !slices.ContainsFunc(listed, func(l *ompb.KeyInfo) bool { return positionOf(l) == positionOf(k) && l.Key == k.Key }) {
+		if !slices.ContainsFunc(listed, func(l *ompb.KeyInfo) bool { return sameVersion(l, k) }) {
 			v = &mversion{id: k.VersionId, marker: k.DeleteMarker, etag: k.Etag, blocks: k.Blocks, parts: len(k.Parts),
 				tag: k.Meta.GetTags()["tag"], mode: k.Retention.GetMode(), until: k.Retention.GetUntilNs(), hold: k.LegalHold}
 		}

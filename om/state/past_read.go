@@ -12,18 +12,18 @@ import (
 // and were not removed until then. They are in table.Keys or table.Past.
 
 // objectAt returns the complete version that a key had in a state, and the raft index of the state.
-func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.KeyInfo, uint64, error) {
+func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.KeyInfo, error) {
 	if id != "" {
-		return nil, 0, ozerr.New(ozerr.InvalidArgument, "a request for the past cannot have a version id")
+		return nil, ozerr.New(ozerr.InvalidArgument, "a request for the past cannot have a version id")
 	}
 	index, err := c.resolve(b, at)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if v := c.versionAt(b, key, index); v != nil {
-		return v, index, nil
+		return v, nil
 	}
-	return nil, 0, noVersion(key, "")
+	return nil, noVersion(key, "")
 }
 
 // versionAt returns the complete version that a key has in a state, or nil.
@@ -34,15 +34,12 @@ func (c *call) versionAt(b *ompb.BucketInfo, key string, at uint64) (v *ompb.Key
 	case at >= f.CreatedIndex:
 		v = forked(b, c.storedAt(f.SourceId, key, f.SourceIndex))
 	}
-	if v != nil {
-		v.Latest = true
-	}
-	return v
+	return latest(v)
 }
 
 // storedAt is versionAt for the bucket's own rows.
 func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
-	if v := table.Keys.Get(c.tx, table.ObjectKey(bucket, key)); v != nil && currentSince(v) <= at {
+	if v := table.Keys.Get(c.tx, table.ObjectKey(bucket, key)); v != nil && v.CurrentSince <= at {
 		return withoutAppends(v, at)
 	}
 	if at == present {
@@ -51,7 +48,7 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	it := table.Past.Iter(c.tx, table.VersionsKey(bucket, key))
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(bucket, key, at+1, 0)); ok && !isLater(it, at); ok = it.Next() {
-		if currentSince(table.Past.DecodeHead(it)) <= at {
+		if table.Past.DecodeHead(it).CurrentSince <= at {
 			return withoutAppends(table.Past.Decode(it), at)
 		}
 	}
@@ -62,7 +59,7 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 // the raft index at.
 func isLater(it *table.Iter, at uint64) bool {
 	v := table.Past.DecodeHead(it)
-	return currentSince(v) > at && wasCurrent(v, lastPosition(it.Key()))
+	return v.CurrentSince > at && wasCurrent(v, lastPosition(it.Key()))
 }
 
 // detail is how much of a version a walk decodes.
@@ -190,7 +187,7 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 	case withBlocks:
 		v = rows.Decode(it)
 	}
-	if currentSince(v) > w.at {
+	if v.CurrentSince > w.at {
 		return nil
 	}
 	if v.Generation > w.at {
@@ -209,7 +206,6 @@ func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Respons
 		if at, err = c.resolve(b, r.At); err != nil {
 			return nil, err
 		}
-		list.AtIndex = at
 	}
 	if r.Metadata {
 		d = withMetadata

@@ -40,7 +40,7 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index u
 	c := &call{tx: tx}
 	for rm := range c.allRemovals(bucket, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())
-		original := min(rm.CurrentSince, writtenIndex(v)) < index && index <= rm.removed.generation
+		original := v.GetWrittenIndex() < index && index <= rm.removed.index
 		if rm.pinned(h) || rm.Unlisted || (original && v.GetGeneration() < index) {
 			bytes += v.GetSize()
 		} else if original {

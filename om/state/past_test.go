@@ -19,8 +19,8 @@ func atTime(ns int64) *ompb.At        { return &ompb.At{Point: &ompb.At_TimeNs{T
 func atIndex(index uint64) *ompb.At   { return &ompb.At{Point: &ompb.At_Index{Index: index}} }
 func atSnapshot(name string) *ompb.At { return &ompb.At{Point: &ompb.At_Snapshot{Snapshot: name}} }
 
-func configureHistory(window time.Duration, paused bool) *ompb.Request {
-	op := &ompb.ConfigureHistory{DefaultWindowNs: int64(window), Paused: paused}
+func configureHistory(window time.Duration) *ompb.Request {
+	op := &ompb.ConfigureHistory{DefaultWindowNs: int64(window)}
 	return &ompb.Request{Op: &ompb.Request_ConfigureHistory{ConfigureHistory: op}}
 }
 
@@ -151,9 +151,7 @@ func by(actor string, req *ompb.Request) *ompb.Request {
 func undoMachine(t *testing.T) *machine {
 	m := testMachine(t)
 	m.must(&ompb.Request{Op: &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}}})
-	for m.must(&ompb.Request{Op: &ompb.Request_CountUsage{CountUsage: &ompb.CountUsage{Limit: 10}}}).GetUsage().Incomplete {
-	}
-	m.must(configureHistory(time.Hour, false))
+	m.must(configureHistory(time.Hour))
 	return m
 }
 
@@ -349,7 +347,6 @@ func TestPastOfAnAppendedObject(t *testing.T) {
 	m.must(remove("bkt", "k"))
 	for i, at := range points {
 		got := m.must(getAt("bkt", "k", at)).GetKey().Key
-		got.WrittenIndex, want[i].WrittenIndex = writtenIndex(got), writtenIndex(want[i])
 		got.Appends, got.CurrentSince, want[i].Appends, want[i].CurrentSince = nil, 0, nil, 0
 		if !proto.Equal(got, want[i]) {
 			t.Errorf("after %d appends: %v, want %v", i, got, want[i])
@@ -390,44 +387,6 @@ func TestSnapshotsOutliveTheWindow(t *testing.T) {
 	m.must(deleteSnapshot("bkt", "old"))
 	m.must(expireHistory(1, m.index))
 	m.wantFreed(1, 2, 3)
-}
-
-// TestPausedHistory: during a pause, which is in the logs of older oms, deletions keep only what snapshots show.
-func TestPausedHistory(t *testing.T) {
-	m := undoMachine(t)
-	m.put("bkt", "a", 1)
-	m.must(createSnapshot("bkt", "s"))
-	m.put("bkt", "b", 2)
-	at := m.thisState()
-	m.must(configureHistory(time.Hour, true))
-	m.must(remove("bkt", "a", "b"))
-	m.wantFreed(2)
-	m.wants(getAt("bkt", "b", at), ozerr.HistoryExpired)
-	m.wantKeys("bkt", atSnapshot("s"), "a 1")
-}
-
-// TestNoHistoryBeforeItIsConfigured: during an upgrade, the rows must be those of an older om.
-func TestNoHistoryBeforeItIsConfigured(t *testing.T) {
-	m := testMachine(t)
-	m.must(appendAt("bkt", "k", 0, block(1, 1)))
-	m.must(appendAt("bkt", "k", 1, block(2, 1)))
-	if k := m.must(get("bkt", "k")).GetKey().Key; k.CurrentSince != 0 || k.Parts[1].Before != nil {
-		t.Errorf("the key has new fields: %v", k)
-	}
-	m.must(remove("bkt", "k"))
-	m.wantFreed(1, 2)
-	m.wants(getAt("bkt", "k", &ompb.At{}), ozerr.NotSupported)
-	tx := m.db.View()
-	for row := range tx.All() {
-		if slices.Contains([]byte("hHmYZ"), row[0]) {
-			t.Errorf("row %q", row)
-		}
-	}
-	tx.Discard()
-	before := m.thisState()
-	m.must(&ompb.Request{Op: &ompb.Request_ReserveIds{ReserveIds: &ompb.ReserveIDs{Kind: "block", Count: 9}}})
-	m.must(configureHistory(time.Hour, false))
-	m.wants(getAt("bkt", "k", before), ozerr.HistoryExpired)
 }
 
 func TestUndelete(t *testing.T) {

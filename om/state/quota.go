@@ -9,9 +9,6 @@ import (
 // checkQuota returns QuotaExceeded if a change that adds s would exceed a limit of the bucket, the
 // volume or the user. Changes that free space are always allowed.
 func (c *call) checkQuota(b *ompb.BucketInfo, s amount) error {
-	if c.req.GetRestoreKeys().GetByAdministrator() {
-		return nil
-	}
 	for _, scope := range scopes(b) {
 		u := table.Usage.Get(c.tx, scope.row)
 		if most := u.GetQuotaBytes(); most > 0 && s.bytes > 0 && u.Bytes+uint64(s.bytes) > most {

@@ -16,7 +16,9 @@ func ReadAhead(view *table.Txn, req *ompb.Request) {
 		return
 	}
 	if b, err := (&call{tx: view, req: req}).sharedBucket(r.Ref, ""); err == nil {
-		table.Keys.Has(view, table.ObjectKey(b.Id, r.Key))
+		if row := table.ObjectKey(b.Id, r.Key); !table.Keys.Has(view, row) && b.Versioning != "" {
+			table.Markers.Has(view, row)
+		}
 	}
 	for _, b := range r.Blocks {
 		table.Blocks.Has(view, idOf(b).row())

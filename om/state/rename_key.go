@@ -47,41 +47,21 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 	if err := checkCondition(r.SourceCondition, k); err != nil || r.To == r.Key {
 		return k, err
 	}
-	to, err := c.checkReplace(b, r.To, r.Condition)
-	if err != nil {
+	replaced := c.briefCurrent(b, r.To)
+	if err := checkCondition(r.Condition, replaced); err != nil {
 		return nil, err
 	}
-	if to.cur != nil && !r.Replace {
+	if replaced != nil && !r.Replace {
 		return nil, ozerr.New(ozerr.KeyAlreadyExists, "key %q already exists", r.To)
 	}
-	from, err := c.checkReplace(b, r.Key, nil)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.checkQuota(b, sizeOf(k).minus(to.freed()).minus(from.freed())); err != nil {
-		return nil, err
-	}
-	if err := c.reserveMoves(len(k.Blocks)); err != nil {
-		return nil, err
-	}
-	k.Key, k.Latest = r.To, false
-	if FeatureLevel(c.tx) >= 3 { // under its new name it is a client's work, which no import may delete
-		k.Imported = false
-	}
-	k.Retention, k.LegalHold, k.LegalHoldOff = retentionFor(b, nil, c.latest()), false, false
-	if c.replicatesVersions(b) { // with its old date, a version that arrives from the other site could hide it
-		k.ModifiedNs = c.now()
-	}
-	c.keepAge(k, k)
-	c.putNewest(b, k, to)
-	c.emit(b, notification.CreatedCopy, k)
+	renamed := asNewVersion(proto.CloneOf(k))
+	renamed.Key = r.To
+	renamed.Retention, renamed.LegalHold, renamed.LegalHoldOff = retentionFor(b, nil, c.latest()), false, false
+	deletion := edit{old: k, event: notification.RemovedDelete}
 	if b.Versioning != "" {
-		c.emit(b, notification.RemovedMarker, c.putMarker(b, r.Key, from, 0))
-	} else {
-		c.remove(b, from.cur, nil)
-		c.emit(b, notification.RemovedDelete, &ompb.KeyInfo{Key: r.Key})
+		deletion = c.addNewest(b, c.newMarker(r.Key), notification.RemovedMarker)
 	}
-	return k, nil
+	return renamed, c.change(b, byClient, c.addNewest(b, renamed, notification.CreatedCopy), deletion)
 }
 
 // tokenRow names the row of table.Completed with the response to a request with a client token. No

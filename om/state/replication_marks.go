@@ -5,45 +5,59 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Invariant: if a target may lack a change that one of its rules selects, it has a row in table.Unsent that makes the
-// sender look at that version. The row is written in the entry of the change. Changes that came from another store
-// get none, so two sites cannot send a change back and forth. As in AWS, neither do those of lifecycle rules.
+// sender look at that version. The row is written in the entry of the change.
 
-// marking returns the targets for which the changes of this request are marked.
-func (c *call) marking(b *ompb.BucketInfo) []*ompb.ReplicationTarget {
-	if c.req.Replica || c.req.GetDeleteKeys().GetLifecycle() {
-		return nil
-	}
-	return c.replicatedTo(b)
-}
-
-// markWritten marks a version or a delete marker that is being stored. newest is false if it is put among older ones.
-func (c *call) markWritten(b *ompb.BucketInfo, v *ompb.KeyInfo, newest bool) {
-	targets := c.marking(b)
-	if c.req.Replica && !v.Imported { // it only claims to be a copy, and will have the status of an original
-		targets = c.replicatedTo(b)
-	}
-	for _, t := range targets {
-		rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker)
-		switch {
-		case rule == nil || (v.DeleteMarker && !rule.DeleteMarkers):
-		case newest:
-			c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
-		case t.Address.Versions:
-			c.mark(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})
+// markEdit marks the versions of an edit that has just been made. wasNewest says whether its old version was the
+// newest of its key.
+func (c *call) markEdit(b *ompb.BucketInfo, e *edit, wasNewest bool) {
+	for _, t := range c.replicatedTo(b) {
+		if e.inPlace() && e.appended == nil {
+			c.markChanged(b, t, e.new)
+			continue
+		}
+		if e.old != nil && (e.new == nil || versionid.Dashed(e.old.VersionId) != versionid.Dashed(e.new.VersionId)) {
+			c.markRemoved(b, t, e.old, wasNewest)
+		}
+		if e.new != nil {
+			c.markWritten(b, t, e.new)
 		}
 	}
 }
 
-// keepDateOrder raises the date of a version that is about to become the newest, if it is not the latest date of its
-// key. Targets sort versions by date, and must find the same one current.
-func (c *call) keepDateOrder(b *ompb.BucketInfo, v *ompb.KeyInfo) {
-	if !(c.req.Replica && v.Imported) && c.replicatesVersions(b) {
-		v.ModifiedNs = max(v.ModifiedNs, c.newest(b, v.Key).GetModifiedNs()+1)
+// markWritten marks a version or a delete marker that has been stored.
+func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
+	switch rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker); {
+	case rule == nil || (v.DeleteMarker && !rule.DeleteMarkers):
+	case sameVersion(c.newest(b, v.Key), v):
+		c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
+	case t.Address.Versions:
+		c.mark(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})
+	}
+}
+
+// markChanged marks a version whose tags or lock have changed.
+func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
+	rule := t.Rule(v.Key, v.Meta.GetTags(), false)
+	if rule != nil && (rule.ReplicaChanges || !v.Imported) && (t.Address.Versions || isCurrent(v)) {
+		c.mark(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
+	}
+}
+
+// markRemoved marks a removed version whose id no other version has taken.
+func (c *call) markRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) {
+	switch rule := t.Rule(v.Key, nil, true); {
+	case rule == nil:
+	case t.Address.Versions && rule.Deletes, b.Versioning == "" && rule.DeleteMarkers:
+		c.mark(t, v, &ompb.Unsent{Removed: true})
+	case !t.Address.Versions && b.Versioning != "" && wasNewest && (rule.Deletes || v.DeleteMarker):
+		// An older version may have become current. It replaces the deleted one at the target.
+		c.mark(t, v, &ompb.Unsent{Written: true, Removed: rule.Deletes})
 	}
 }
 
@@ -57,35 +71,10 @@ func dateBefore(v *ompb.KeyInfo, newer int64) int64 {
 
 // dateOfOlder is dateBefore the newest version of the key, if that is another one.
 func (c *call) dateOfOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
-	if newest := c.newest(b, v.Key); positionOf(v).older(positionOf(newest)) {
+	if newest := c.newest(b, v.Key); orderOf(v).older(orderOf(newest)) {
 		return dateBefore(v, newest.ModifiedNs)
 	}
 	return 0
-}
-
-// markChanged marks a version whose tags or lock have changed.
-func (c *call) markChanged(b *ompb.BucketInfo, v *ompb.KeyInfo) {
-	for _, t := range c.marking(b) {
-		rule := t.Rule(v.Key, v.Meta.GetTags(), false)
-		if rule != nil && (rule.ReplicaChanges || !v.Imported) && (t.Address.Versions || isCurrent(v)) {
-			c.mark(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
-		}
-	}
-}
-
-// markRemoved marks a version that is about to be removed, and that nothing replaces.
-func (c *call) markRemoved(b *ompb.BucketInfo, v *ompb.KeyInfo) {
-	for _, t := range c.marking(b) {
-		rule := t.Rule(v.Key, nil, true)
-		switch {
-		case rule == nil:
-		case t.Address.Versions && rule.Deletes, b.Versioning == "" && rule.DeleteMarkers:
-			c.mark(t, v, &ompb.Unsent{Removed: true})
-		case !t.Address.Versions && b.Versioning != "" && c.isNewest(b, v) && (rule.Deletes || v.DeleteMarker):
-			// An older version may become current. It would replace the deleted one at the target.
-			c.mark(t, v, &ompb.Unsent{Written: true, Removed: rule.Deletes})
-		}
-	}
 }
 
 // mark adds a row about v. t belongs to the row of targets in this transaction.
@@ -109,7 +98,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 	w, at := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, ""), t.Scan
 	defer w.close()
 	w.metadata = true
-	w.seekOlder(at.Key, position{at.Generation, at.Ordinal})
+	w.seekOlder(at.Key, order{at.OrderNs, at.Serial})
 	for range scanPage {
 		if w.key() == "" {
 			t.Scan, t.ScanEndedNs, t.Resyncing = nil, c.now(), false
@@ -120,12 +109,12 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 			}
 			return
 		}
-		v, row := w.take(), &ompb.Unsent{Scanned: FeatureLevel(c.tx) >= BackupLevel}
+		v, row := w.take(), &ompb.Unsent{Scanned: true}
 		newest := v.Key != at.Key
 		if !newest {
 			row.DateNs = dateBefore(v, at.DateNs)
 		}
-		at.Key, at.Generation, at.Ordinal, at.DateNs = v.Key, v.Generation, v.Ordinal, cmp.Or(row.DateNs, v.ModifiedNs)
+		at.Key, at.OrderNs, at.Serial, at.DateNs = v.Key, v.OrderNs, v.Serial, cmp.Or(row.DateNs, v.ModifiedNs)
 		rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker)
 		existing := rule.GetScanning() && v.Generation <= rule.Since
 		if existing && v.Imported && v.Replicated && !t.Resyncing { // it may be stale, if it came from this target

@@ -120,7 +120,7 @@ func TestEveryChangeIsMarked(t *testing.T) {
 		defer db.Close()
 		m := newMachine(rt, db)
 		m.must(ompb.New(&ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}))
-		m.must(configureHistory(time.Hour, false))
+		m.must(configureHistory(time.Hour))
 		versions := rapid.Bool().Draw(rt, "the target gets versions")
 		var s *site
 		start := rapid.IntRange(0, 15).Draw(rt, "start")

@@ -10,9 +10,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ReplicationLevel is the feature level from which buckets can be replicated, and version ids have two spellings.
-const ReplicationLevel = 5
-
 const (
 	replicationDocument = "replication" // a bucket without it has no rules
 	maxTargets          = 10            // of a bucket
@@ -189,9 +186,6 @@ func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule
 // doubtTargets notes that the replicas may have followed changes that this state lacks. It starts no scan: that could
 // not tell an object that was lost at a target from one that a client has deleted there.
 func (c *call) doubtTargets() {
-	if FeatureLevel(c.tx) < BackupLevel {
-		return
-	}
 	var buckets []uint64
 	for _, all := range table.Targets.Scan(c.tx, nil, nil) {
 		buckets = append(buckets, all.Targets[0].BucketId)

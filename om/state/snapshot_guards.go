@@ -16,9 +16,6 @@ const snapshotRoot = ".snapshot/"
 
 // checkFolderEmpty returns an error if stored objects would hide a snapshot with this name.
 func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
-	if FeatureLevel(c.tx) < GuardLevel {
-		return nil
-	}
 	list, err := c.listVersions(b, &ompb.ListVersions{Prefix: snapshotRoot + name + "/", Limit: 1})
 	if len(list.GetVersions().GetVersions()) > 0 {
 		return ozerr.New(ozerr.InvalidArgument, "the bucket has objects in %s%s/; choose another name",
@@ -29,9 +26,9 @@ func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
 
 // checkOutsideSnapshots returns an error if a key is in the folder of a snapshot. Clients check that when a write
 // begins, but the snapshot may be taken before it ends.
-func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, key string) error {
+func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) error {
 	rest, below := strings.CutPrefix(key, snapshotRoot)
-	if !below || FeatureLevel(c.tx) < GuardLevel {
+	if !below {
 		return nil
 	}
 	name, _, inside := strings.Cut(rest, "/")
@@ -39,10 +36,10 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, key string) error {
 		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows the past of the bucket, which cannot be changed",
 			snapshotRoot, name)
 	}
-	if c.req.GetRestoreKeys() != nil && FeatureLevel(c.tx) >= AgeLevel { // the bucket has had this object before
+	if why.undo { // the bucket has had this object before
 		return nil
 	}
-	if h := c.history(b); (h.Snapshots > 0 || h.Schedule != nil) && FeatureLevel(c.tx) >= StrictLevel {
+	if h := c.history(b); h.Snapshots > 0 || h.Schedule != nil {
 		// The first object in the folder would hide the list of snapshots.
 		own, err := c.listVersions(b, &ompb.ListVersions{Prefix: snapshotRoot, Limit: 1})
 		if err == nil && len(own.GetVersions().GetVersions()) == 0 {
@@ -111,22 +108,6 @@ func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
 			taken++
 		}
 	}
-	ends := n == 0 && old > 0 && FeatureLevel(c.tx) >= StrictLevel
+	ends := n == 0 && old > 0
 	return ends || (n > 0 && n != old && n < max(old, taken))
-}
-
-// keepTags gives the snapshots that show v a copy of their own, before its tags change. It is a past version that ends
-// where the next period of v begins.
-func (c *call) keepTags(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
-	if !isCurrent(v) || !pinned(c.history(b), currentSince(v), c.index) || FeatureLevel(c.tx) < GuardLevel {
-		return nil
-	}
-	r := &ompb.Removal{CurrentSince: currentSince(v), Retagged: true}
-	if err := c.reserveMoves(len(table.Keys.Get(c.tx, table.ObjectKey(b.Id, v.Key)).GetBlocks())); err != nil {
-		return err
-	}
-	c.addCopy(b, v.Key, r)
-	c.holdAge(v)
-	v.CurrentSince = c.index
-	return nil
 }

@@ -84,32 +84,8 @@ func (c *call) event(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) *ompb.Ev
 func (c *call) putEvent(b *ompb.BucketInfo, r *notification.Rule, event string, k *ompb.KeyInfo) {
 	e := c.event(b, event, k)
 	e.Ordinal, e.Target, e.ConfigId = c.tx.Ordinal(c.index), notification.Target(r.Arn), r.Id
-	if FeatureLevel(c.tx) == 0 { // an older om does not store it
-		e.Meta = nil
-	}
 	table.Events.Put(c.tx, table.EventKey(e.Target, e.Index, e.Ordinal), e)
 	c.charge(eventCost + proto.Size(e.Meta)/metaPerBlock)
-}
-
-// emitDeleted stores the events about a deletion with the result r. byRule is true if a lifecycle
-// rule has caused it.
-func (c *call) emitDeleted(b *ompb.BucketInfo, r *ompb.DeleteResult, byRule bool) {
-	event := notification.RemovedDelete
-	switch {
-	case r.MarkerAdded && byRule:
-		event = notification.ExpiredMarker
-	case r.MarkerAdded:
-		event = notification.RemovedMarker
-	case !r.Existed:
-		return
-	case byRule:
-		event = notification.ExpiredDelete
-	}
-	id := r.VersionId
-	if id == nullVersion {
-		id = ""
-	}
-	c.emit(b, event, &ompb.KeyInfo{Key: r.Key, VersionId: id})
 }
 
 func checkNotification(c *notification.Config) error {

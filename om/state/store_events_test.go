@@ -106,7 +106,7 @@ func TestEvents(t *testing.T) {
 		t.Errorf("%v", e)
 	}
 	for i, e := range events[1:] {
-		if (position{e.Index, e.Ordinal}).older(position{events[i].Index, events[i].Ordinal}) {
+		if before := events[i]; e.Index < before.Index || (e.Index == before.Index && e.Ordinal < before.Ordinal) {
 			t.Errorf("event %d is out of order", i+1)
 		}
 	}
@@ -158,21 +158,19 @@ func TestBrokenDocuments(t *testing.T) {
 	m.wants(notify(t, "bkt", make([]*notification.Rule, maxNotifications+1)...), ozerr.InvalidArgument)
 }
 
-// Events have the metadata of the object once no older om, which does not store it, can be in the group.
+// Events have the metadata of the object.
 func TestEventMetadata(t *testing.T) {
 	m := testMachine(t)
 	m.must(notify(t, "bkt", everything("q")))
 	put := commit("bkt", "a", nil)
 	put.GetCommitKey().Meta = &ompb.KeyMeta{Headers: map[string]string{"Content-Type": "text/x"}}
 	m.must(put)
-	m.must(&ompb.Request{Op: &ompb.Request_SetFeatureLevel{SetFeatureLevel: &ompb.SetFeatureLevel{Level: 1}}})
-	m.must(put)
 	m.must(remove("bkt", "a"))
 	var got []string
 	for _, e := range m.events("q") {
 		got = append(got, e.GetMeta().GetHeaders()["Content-Type"])
 	}
-	if want := []string{"", "text/x", ""}; !slices.Equal(got, want) {
+	if want := []string{"text/x", ""}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

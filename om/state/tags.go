@@ -19,23 +19,14 @@ func (c *call) setKeyTags(b *ompb.BucketInfo, r *ompb.SetKeyTags) (*ompb.Respons
 	if err := checkCondition(&ompb.Condition{IfGeneration: r.IfGeneration}, k); err != nil {
 		return nil, err
 	}
-	if err := c.passToForks(b, r.Key); err != nil {
+	e := edit{old: k, new: proto.CloneOf(k), event: notification.TaggingPut}
+	if len(r.Tags) == 0 {
+		e.event = notification.TaggingDelete
+	}
+	e.new.Meta = cmp.Or(e.new.Meta, &ompb.KeyMeta{})
+	e.new.Meta.Tags = r.Tags
+	if err := checkMeta(e.new.Meta); err != nil {
 		return nil, err
 	}
-	meta := cmp.Or(proto.CloneOf(k.Meta), &ompb.KeyMeta{})
-	meta.Tags = r.Tags
-	if err := checkMeta(meta); err != nil {
-		return nil, err
-	}
-	if err := c.keepTags(b, k); err != nil {
-		return nil, err
-	}
-	k.Meta = meta
-	c.changeInPlace(b, k)
-	if len(r.Tags) > 0 {
-		c.emit(b, notification.TaggingPut, k)
-	} else {
-		c.emit(b, notification.TaggingDelete, k)
-	}
-	return keyResponse(b, k), nil
+	return c.changeKey(b, c.cause(), e)
 }

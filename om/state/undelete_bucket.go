@@ -88,12 +88,11 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	return &ompb.Response{Result: &ompb.Response_Buckets{Buckets: list}}, nil
 }
 
-// refills reports whether an undo to at brings back the objects of a bucket without versioning that has just been
-// undeleted: at is its HistoryInfo.EmptiedIndex, and nothing has been deleted since.
+// refills reports whether an undo to at brings back the objects of a bucket that has just been undeleted: at
+// is its HistoryInfo.EmptiedIndex, and nothing has been deleted since.
 func (c *call) refills(b *ompb.BucketInfo, at *ompb.At) bool {
 	h := c.history(b)
-	return b.Versioning == "" && h.EmptiedIndex != 0 && h.LastDeletionNs == 0 &&
-		at.GetIndex() == max(h.EmptiedIndex, h.OldestIndex)
+	return h.EmptiedIndex != 0 && h.LastDeletionNs == 0 && at.GetIndex() == max(h.EmptiedIndex, h.OldestIndex)
 }
 
 func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
@@ -114,10 +113,6 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 		return nil, err
 	}
 	c.addBucket(v, b)
-	if u := c.usage(bucketUsage(b)); u.Incomplete && c.countsUsage() { // it is empty, so nothing is left to count
-		u.Incomplete, u.CountedTo = false, nil
-		table.Usage.Put(c.tx, bucketUsage(b), u)
-	}
 	b.History = c.historyInfo(b)
 	h := c.history(b)
 	h.Bucket, h.Deleted, h.DeletedNs, h.DeletedBy, h.LastDeletionNs = b.Name, nil, 0, "", 0

@@ -23,7 +23,7 @@ func TestUndoOfAUserWithUncoveredVersions(t *testing.T) {
 			"mallory", []string{"k 2"},
 		},
 		"the suspect removes a new marker of another user": {
-			[]change{{"", moment}, {"bob", del}, {"mallory", erase}, {"mallory", put}}, "mallory", []string{"k 1"},
+			[]change{{"", moment}, {"bob", del}, {"mallory", erase}, {"mallory", put}}, "mallory", nil,
 		},
 		"the suspect does nothing": {
 			[]change{{"", moment}, {"bob", put}, {"bob", del}, {"bob", eraseSecond}, {"bob", erase}}, "app", []string{"k 1"},

@@ -124,11 +124,12 @@ func TestUndoToAMomentThatHasExpired(t *testing.T) {
 	m.put("bkt", "gone", 5)
 	m.wants(getAt("bkt", "twice", at), ozerr.HistoryExpired)
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true, Exact: true}
-	if !m.plan(r).Incomplete {
+	m.wants(ompb.New(r), ozerr.HistoryExpired) // nobody can tell any more which keys are new
+	if r.Exact = false; !m.plan(r).Incomplete {
 		t.Error("the plan does not say that it is incomplete")
 	}
 	m.undo(r)
-	m.wantKeys("bkt", nil, "gone 5", "twice 3") // nobody can tell any more whether the first key is new
+	m.wantKeys("bkt", nil, "gone 5", "twice 3")
 }
 
 // Other data can take the id of the null version and of an imported one, without a deletion.
@@ -301,7 +302,7 @@ func TestExactUndoAfterThinning(t *testing.T) {
 	m.thin("bkt", young)
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true, Exact: true}
 	m.undo(r)
-	m.wantKeys("bkt", nil, "junk 3", "old 1", "renamed 65", "work 4")
+	m.wantKeys("bkt", nil, "junk 3", "old 1", "renamed 5", "work 4")
 	r.By = "mallory"
 	m.undo(r)
 	m.wantKeys("bkt", nil, "old 1", "renamed 5", "work 4")

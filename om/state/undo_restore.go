@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -16,15 +15,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// restoreKeys restores one key after the other. MaxMoved applies as in deleteKeys.
+// restoreKeys carries out one step of an undo after the other. MaxMoved applies as in deleteKeys.
 func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to restore exceed the limit of 1000", len(r.Keys))
 	}
-	out := &ompb.RestoreResults{BeforeIndex: c.index - 1}
-	if FeatureLevel(c.tx) >= UndoLevel {
-		out.Actor = c.actor()
-	}
+	out := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
 	var err error
 	for _, k := range r.Keys {
 		c.moved = 0
@@ -39,111 +35,94 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	return &ompb.Response{Result: &ompb.Response_Restores{Restores: out}}, nil
 }
 
-// restore brings back a copy of a past version. The past stays as it was.
+// restore carries out a step. The past stays as it was.
+//
+// Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers.
 func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	if err := checkKey(r.Key); err != nil {
 		return err
 	}
-	v := c.toRestore(b, r)
-	if !r.Noncurrent && (r.Delete || v.GetVersionId() != "" || c.sameData(c.find(b, r.Key, nullVersion), v)) {
-		b = c.keepingOlderNull(b, r.Key)
-	}
+	why, v, cur := c.cause(), c.toRestore(b, r), c.current(b, r.Key)
 	switch {
 	case v == nil && !r.Delete:
 		return ozerr.New(ozerr.HistoryExpired, "the past version no longer exists")
 	case r.Noncurrent && (b.Versioning == "" || r.DeletedId != 0 || r.Delete), !r.Noncurrent && v.GetDeleteMarker():
 		return ozerr.New(ozerr.InvalidRequest, "the past version cannot be restored in this way")
-	case !r.Noncurrent && table.Keys.Head(c.tx, table.ObjectKey(b.Id, r.Key)).GetGeneration() != r.IfGeneration:
+	case r.Noncurrent:
+		return c.change(b, why, c.putBack(b, v, nil)...)
+	case cur.GetGeneration() != r.IfGeneration:
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since the undo was planned")
+	case r.Delete && cur == nil:
+		return noVersion(r.Key, "")
+	case r.Delete && b.Versioning == "":
+		return c.change(b, why, edit{old: cur, event: notification.RemovedDelete})
 	case r.Delete:
-		return c.restoreAbsence(b, r.Key)
+		return c.change(b, why, edit{new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
+	case b.Versioning == "":
+		// Backups and caches that have other content of the key compare dates.
+		renewed := cur != nil || c.hadOtherContent(b, r, v)
+		return c.change(b, why, edit{old: cur, new: c.restoredCopy(b, v, renewed), event: notification.CreatedCopy})
 	}
-	old, err := c.checkReplace(b, v.Key, nil)
-	if err = cmp.Or(err, c.reserveMoves(len(v.Blocks))); err != nil {
-		return err
-	}
-	if b.Versioning != "" && r.DeletedId == 0 {
-		back := v
-		replacesNull := b.Versioning == suspended && !r.Noncurrent &&
-			(v.VersionId == "" || FeatureLevel(c.tx) < AgeLevel)
-		if !replacesNull {
-			back = c.withFreeID(b, v)
-		}
-		if err := c.putBack(b, back, old.cur); err != nil {
-			return err
-		}
-		if r.Noncurrent || c.uncover(b, v) {
-			return nil
-		}
-	}
-	if b.Versioning != "" {
-		// The versions before it count as noncurrent from its date on, and lifecycle rules expire them.
-		v.ModifiedNs, v.Imported = c.now(), false
-		if b.Versioning == suspended && old.replaced == nil { // it may have been put back as the null version
-			old.replaced = c.find(b, v.Key, nullVersion)
-		}
-	}
-	// Backups and caches that have other content of the key compare dates.
-	if FeatureLevel(c.tx) >= ThinningLevel && (old.cur != nil || c.hadOtherContent(b, r, v)) {
-		v.ModifiedNs, v.Imported = c.now(), false
-	}
-	if !c.sameData(old.replaced, v) {
-		if err := c.checkKept(b, old.replaced, c.index); err != nil {
-			return err
-		}
-	}
-	if FeatureLevel(c.tx) >= UndoLevel && v.Retention.GetUntilNs() < c.latest() { // it is a new version
-		v.Retention = retentionFor(b, nil, c.latest())
-	}
-	if err := c.checkQuota(b, sizeOf(v).minus(old.freed())); err != nil {
-		return err
-	}
-	c.keepAge(v, v)
-	c.putNewest(b, v, old)
-	c.emit(b, notification.CreatedCopy, v)
-	return nil
+	return c.change(b, why, c.makeCurrent(b, v, r.DeletedId == 0)...)
 }
 
-// keepingOlderNull returns b as if versioning were enabled, if it is suspended and the null version of a key is or has
-// been a noncurrent one, or was renamed or restored. A write would replace that version, although it may belong to the
-// moment of the undo.
-func (c *call) keepingOlderNull(b *ompb.BucketInfo, key string) *ompb.BucketInfo {
-	if b.Versioning != suspended || FeatureLevel(c.tx) < AgeLevel {
-		return b
+// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. own is
+// false if the version comes from a deleted bucket.
+func (c *call) makeCurrent(b *ompb.BucketInfo, v *ompb.KeyInfo, own bool) (edits []edit) {
+	if own {
+		var marker *ompb.KeyInfo
+		top := c.newest(b, v.Key)
+		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
+			marker, top = latest(c.findByOrder(b, v.Key, orderOf(top))), c.nextOlder(b, top)
+		}
+		if orderOf(top).older(orderOf(v)) || sameObject(top, v) { // at most a delete marker hides the content
+			return c.putBack(b, v, marker)
+		}
+		edits = c.putBack(b, proto.CloneOf(v), nil)
 	}
-	v := c.find(b, key, nullVersion)
-	if v == nil || v.DeleteMarker {
-		return b
-	}
-	if placed := positionThen(v, 0).generation; !isCurrent(v) || currentSince(v) > placed || writtenIndex(v) < placed {
-		b = proto.CloneOf(b)
-		b.Versioning = enabled
-	}
-	return b
+	// The versions before the copy count as noncurrent from its date on, and lifecycle rules expire them.
+	return append(edits, edit{new: c.restoredCopy(b, v, true), getsID: true, event: notification.CreatedCopy})
 }
 
-// restoreAbsence deletes a key that did not exist at the moment of an exact undo.
-func (c *call) restoreAbsence(b *ompb.BucketInfo, key string) error {
-	old, err := c.checkReplace(b, key, nil)
-	if err = cmp.Or(err, c.checkKept(b, old.replaced, c.index)); err != nil {
-		return err
+// putBack returns the edit that returns a past version to its place among the versions of its key, if it is missing,
+// and that removes a delete marker, if that is not nil.
+func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
+	e := edit{old: marker}
+	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
+		// The null id and the ids of other stores can be taken by other versions. Only v can have the id of its order.
+		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !sameVersion(holder, marker) {
+			v.VersionId = orderOf(v).versionID()
+		}
+		e.new = v
 	}
-	c.moved = 0 // deleteKey counts the same blocks again
-	result := &ompb.DeleteResult{Key: key}
-	if err := c.deleteKey(b, &ompb.KeyToDelete{Key: key, MustExist: true}, result); err != nil {
-		return err
+	if e.new != nil && marker == nil && !v.DeleteMarker { // without the marker, promote reports the version
+		e.event = notification.CreatedCopy
 	}
-	c.emitDeleted(b, result, false)
-	return nil
-}
-
-// checkKept returns an error if v, which may be nil, would be lost if an undo replaced it at a raft index.
-func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
-	h := c.history(b)
-	if sizeOf(v).objects == 0 || c.windowOpen(h) {
+	if e.old == nil && e.new == nil {
 		return nil
 	}
-	if FeatureLevel(c.tx) >= UndoLevel && pinned(h, max(currentSince(v), v.Generation), index) {
+	return []edit{e}
+}
+
+// restoredCopy turns a past version into a new one. If renewed is set, it gets the present date. Like any new version,
+// it gets the default retention of the bucket if it has none.
+func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
+	imported, replicated := v.Imported, v.Replicated
+	if v = asNewVersion(v); renewed {
+		v.ModifiedNs = c.now()
+	} else {
+		v.Imported, v.Replicated = imported, replicated
+	}
+	if !retains(v.Retention, c.latest()) {
+		v.Retention = retentionFor(b, nil, c.latest())
+	}
+	return v
+}
+
+// checkKept returns an error if v, which may be nil, would be lost if an undo removed it at a raft index.
+func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
+	h := c.history(b)
+	if v == nil || v.DeleteMarker || c.windowOpen(h) || pinned(h, max(v.CurrentSince, v.Generation), index) {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidBucketState,
@@ -155,7 +134,7 @@ func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb
 	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, r.Key))
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(b.Id, r.Key, r.RemovedIndex, r.RemovedOrdinal)); ok; ok = it.Next() {
-		if !sameObject(table.Past.Brief(c.tx, it.Key()), v) {
+		if !sameObject(table.Past.DecodeHead(it), v) {
 			return true
 		}
 	}
@@ -166,10 +145,11 @@ func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb
 // if the bucket blocks that.
 func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo {
 	past := pastVersion{cmp.Or(r.DeletedId, b.Id), r.Key, position{r.RemovedIndex, r.RemovedOrdinal}}
-	v := table.Past.Get(c.tx, past.row())
-	if r.RemovedIndex == 0 && FeatureLevel(c.tx) >= UndoLevel {
-		v = table.Keys.Get(c.tx, table.ObjectKey(b.Id, r.Key))
+	rows, row := table.Past, past.row()
+	if r.RemovedIndex == 0 {
+		rows, row = table.Keys, table.ObjectKey(b.Id, r.Key)
 	}
+	v := rows.Get(c.tx, row)
 	if v == nil {
 		return nil
 	}
@@ -185,94 +165,4 @@ func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo
 		})
 	}
 	return withoutAppends(v, cmp.Or(r.AtIndex, present))
-}
-
-// withFreeID returns v, or if other data have taken its id or its position, a copy with the next ones that are free.
-// The null version and imported ones can take them. The copy is the same each time, so a repeated undo finds it.
-func (c *call) withFreeID(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
-	level := FeatureLevel(c.tx)
-	for moved := false; level >= UndoLevel; moved = true {
-		other, there := c.find(b, v.Key, versionName(v)), c.occupant(b, v)
-		switch {
-		case moved && level < AgeLevel:
-			if there == nil || there.VersionId == v.VersionId {
-				return v
-			}
-		case other == nil && (there == nil || level < AgeLevel),
-			other != nil && (v.DeleteMarker || c.sameData(other, v)):
-			return v
-		}
-		v = proto.CloneOf(v)
-		v.Ordinal++
-		v.VersionId = (&call{req: &ompb.Request{}}).newVersionID(positionOf(v))
-	}
-	return v
-}
-
-// occupant returns the head of the version that has the position of v now, or nil.
-func (c *call) occupant(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
-	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, v.Key)); positionOf(cur) == positionOf(v) {
-		return cur
-	}
-	return table.Versions.Head(c.tx, versionRow(b, v))
-}
-
-// putBack puts a version back among those of its key, with its id and position, unless they are taken. cur
-// is the current version, or nil.
-func (c *call) putBack(b *ompb.BucketInfo, v, cur *ompb.KeyInfo) error {
-	if c.find(b, v.Key, versionName(v)) != nil || table.Versions.Head(c.tx, versionRow(b, v)) != nil ||
-		positionOf(cur) == positionOf(v) {
-		return nil
-	}
-	if err := c.checkQuota(b, sizeOf(v)); err != nil {
-		return err
-	}
-	c.count(b, v.Key, sizeOf(v))
-	c.addReference(referenceOf(b, v), v.Blocks)
-	c.rememberForeignID(b, v)
-	if c.keepAge(v, v); FeatureLevel(c.tx) >= UndoLevel {
-		c.setWriter(v)
-	}
-	v.CurrentSince = c.index
-	if positionOf(c.newest(b, v.Key)).older(positionOf(v)) {
-		c.storeNewest(b, v, previous{cur: cur})
-	} else {
-		c.storeOlder(b, v)
-	}
-	if !v.DeleteMarker {
-		c.emit(b, notification.CreatedCopy, v)
-	}
-	return nil
-}
-
-// uncover removes the delete marker that is all that hides v, and reports whether v is current then.
-func (c *call) uncover(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
-	newest := c.newest(b, v.Key)
-	if !newest.GetDeleteMarker() {
-		return c.sameData(c.find(b, v.Key, ""), v)
-	}
-	older := c.nextOlder(b, v.Key, positionOf(newest))
-	if older == nil || !c.sameData(table.Versions.Get(c.tx, versionRow(b, older)), v) {
-		return false
-	}
-	c.removeVersion(b, newest, nil)
-	cur := c.find(b, v.Key, "")
-	if cur != nil && FeatureLevel(c.tx) >= UndoLevel { // so that the undo of this user's changes finds it
-		c.setWriter(cur)
-		table.Keys.Change(c.tx, table.ObjectKey(b.Id, v.Key), cur)
-	}
-	c.emit(b, notification.CreatedCopy, cur)
-	return true
-}
-
-// sameData is sameObject for complete versions. The writer of a copy from another store chooses its date and its ETag,
-// and with UploadPartCopy its blocks, but not its age. All writes of one raft entry have the same age, so the metadata
-// count too.
-func (c *call) sameData(a, b *ompb.KeyInfo) bool {
-	m, n := a.GetMeta(), b.GetMeta()
-	twins := FeatureLevel(c.tx) >= AgeLevel && (writtenIndex(a) != writtenIndex(b) ||
-		!maps.Equal(m.GetMetadata(), n.GetMetadata()) || !maps.Equal(m.GetHeaders(), n.GetHeaders()))
-	return sameObject(a, b) && !twins && slices.EqualFunc(a.Blocks, b.Blocks, func(x, y *commonpb.Block) bool {
-		return idOf(x) == idOf(y) && x.Offset == y.Offset && x.Length == y.Length
-	})
 }

@@ -14,7 +14,7 @@ import (
 // comes back stops the application, and it may well have been held at that moment, as restic's is during a prune.
 func isShortLived(step *ompb.UndoStep) bool {
 	v := step.Version
-	lived := time.Duration(step.RemovedNs - v.CreatedNs)
+	lived := time.Duration(step.RemovedNs - v.WrittenNs)
 	if step.RemovedBy != writer(v) {
 		return false
 	}

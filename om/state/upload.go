@@ -69,7 +69,7 @@ func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Res
 		InitiatedNs: c.now(), Owner: c.req.User, Meta: r.Meta,
 		ChecksumAlgorithm: r.ChecksumAlgorithm, ChecksumType: checksumType(r.ChecksumAlgorithm, r.ChecksumType),
 		Encryption: r.Encryption, Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
-		GatewayChecksum: r.GatewayChecksum, VersionId: r.VersionId, Initiator: r.Initiator, Counted: c.countsUsage(),
+		GatewayChecksum: r.GatewayChecksum, VersionId: r.VersionId, Initiator: r.Initiator,
 	}}
 	if table.Uploads.Has(c.tx, u.row()) || table.Completed.Has(c.tx, u.row()) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "an upload with the same id already exists")
@@ -110,11 +110,11 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 		Number: r.Number, Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Blocks: r.Blocks, ModifiedNs: c.now(),
 		Salt: r.Salt,
 	}
-	added := u.size([]*ompb.PartInfo{p}).minus(u.size([]*ompb.PartInfo{old}))
+	added := sizeOfParts([]*ompb.PartInfo{p}).minus(sizeOfParts([]*ompb.PartInfo{old}))
 	if err := c.checkQuota(u.bucket, added); err != nil {
 		return nil, err
 	}
-	c.countAll(u.bucket, added)
+	c.count(u.bucket, added)
 	ref := partReference(u.id, r.Number)
 	c.addReference(ref, p.Blocks)
 	c.removeReference(ref, old.GetBlocks(), p.Blocks)
@@ -136,13 +136,10 @@ func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Parts{Parts: list}}, nil
 }
 
-// size returns how much the parts add to the usage. This is nothing if the upload began before the
-// cluster counted usage.
-func (u *upload) size(parts []*ompb.PartInfo) (s amount) {
+// size returns how much the parts add to the usage.
+func sizeOfParts(parts []*ompb.PartInfo) (s amount) {
 	for _, p := range parts {
-		if u.info.Counted {
-			s.bytes += int64(p.GetSize())
-		}
+		s.bytes += int64(p.GetSize())
 	}
 	return s
 }
@@ -167,7 +164,7 @@ func (c *call) abortUpload(u *upload, _ *ompb.AbortUpload) (*ompb.Response, erro
 
 // closeUpload removes an upload and its parts. Blocks that belong to a key are kept.
 func (c *call) closeUpload(u *upload, parts []*ompb.PartInfo) {
-	c.countAll(u.bucket, amount{}.minus(u.size(parts)))
+	c.count(u.bucket, amount{}.minus(sizeOfParts(parts)))
 	for _, p := range parts {
 		c.removeReference(partReference(u.id, p.Number), p.Blocks, nil)
 		table.Parts.Delete(c.tx, table.PartKey(u.id, p.Number))

@@ -8,10 +8,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func countUsage(limit uint32) *ompb.Request {
-	return &ompb.Request{Op: &ompb.Request_CountUsage{CountUsage: &ompb.CountUsage{Limit: limit}}}
-}
-
 func setQuota(of *ompb.UsageScope, bytes, objects uint64) *ompb.Request {
 	return &ompb.Request{Op: &ompb.Request_SetQuota{SetQuota: &ompb.SetQuota{Of: of, Bytes: &bytes, Objects: &objects}}}
 }
@@ -29,17 +25,8 @@ var (
 	ofAlice  = &ompb.UsageScope{Scope: &ompb.UsageScope_User{User: "alice"}}
 )
 
-// countUsage runs one step of CountUsage.
-func (h *history) countUsage() {
-	h.truth.counting = true
-	h.truth.counted = !h.m.must(countUsage(2)).GetUsage().Incomplete
-}
-
-// checkUsage compares usage with the model, once everything has been counted.
+// checkUsage compares usage with the model.
 func (h *history) checkUsage() {
-	if !h.truth.counted {
-		return
-	}
 	var all amount
 	for name, b := range h.truth.buckets {
 		sum := h.truth.usage(name, b)
@@ -52,7 +39,7 @@ func (h *history) checkUsage() {
 
 func (h *history) wantUsage(of *ompb.UsageScope, want amount) {
 	u := h.m.must(getUsage(of)).GetUsage()
-	if got := (amount{int64(u.Bytes), int64(u.Objects)}); got != want || u.Incomplete {
+	if got := (amount{int64(u.Bytes), int64(u.Objects)}); got != want {
 		h.Fatalf("%v uses %v, want %v", of, u, want)
 	}
 }
@@ -67,7 +54,7 @@ func (m *model) usage(name string, b *mbucket) (sum amount) {
 		}
 	}
 	for _, u := range m.uploads {
-		if u.bucket != name || u.completed || !u.counted {
+		if u.bucket != name || u.completed {
 			continue
 		}
 		for _, p := range u.parts {
@@ -89,8 +76,6 @@ func TestQuota(t *testing.T) {
 	for name, of := range map[string]*ompb.UsageScope{"bucket": ofBucket("bkt"), "volume": ofVolume, "user": ofAlice} {
 		t.Run(name, func(t *testing.T) {
 			m := testMachine(t)
-			for m.must(countUsage(10)).GetUsage().Incomplete {
-			}
 			next := uint64(100)
 			put := func(key string, size uint64) *ompb.Request {
 				next++
@@ -123,50 +108,6 @@ func TestQuota(t *testing.T) {
 	}
 }
 
-// Objects that are older than the usage counts are counted in steps, while others change.
-func TestCountUsage(t *testing.T) {
-	m := testMachine(t)
-	m.must(setVersions("bkt", enabled))
-	for i := range 20 {
-		m.must(commit("bkt", fmt.Sprintf("k%02d", i%10), nil, block(uint64(i+1), 10)))
-	}
-	if u := m.must(getUsage(ofBucket("bkt"))).GetUsage(); !u.Incomplete || u.Bytes != 0 {
-		t.Errorf("before counting: %v", u)
-	}
-	for i := 0; m.must(countUsage(3)).GetUsage().Incomplete; i++ {
-		m.must(commit("bkt", "k00", nil, block(uint64(100+i), 1)))
-		m.must(commit("bkt", "k09", nil, block(uint64(200+i), 1)))
-		m.must(remove("bkt", "k05"))
-		if i > 100 {
-			t.Fatal("counting does not end")
-		}
-	}
-	u := m.must(getUsage(ofBucket("bkt"))).GetUsage()
-	list := m.must(&ompb.Request{Op: &ompb.Request_ListVersions{ListVersions: &ompb.ListVersions{Ref: ref("bkt")}}}).GetVersions().Versions
-	var want amount
-	for _, v := range list {
-		want = want.plus(sizeOf(v))
-	}
-	if u.Incomplete || int64(u.Bytes) != want.bytes || int64(u.Objects) != want.objects || want.objects < 20 {
-		t.Errorf("%v, want %v", u, want)
-	}
-}
-
-// The parts of an upload count in a bucket whose objects have not been counted yet.
-func TestUploadBeforeCount(t *testing.T) {
-	m := testMachine(t)
-	m.must(createBucket("vol", "second", "alice", true))
-	m.must(commit("second", "k", nil, block(1, 10)))
-	m.must(countUsage(1)) // of the other bucket
-	upload := m.must(createUpload("second", "u")).GetUpload().UploadId
-	m.must(part("second", "u", upload, 1, "e", block(2, 5)))
-	for m.must(countUsage(1)).GetUsage().Incomplete {
-	}
-	if u := m.must(getUsage(ofBucket("second"))).GetUsage(); u.Bytes != 15 || u.Objects != 1 {
-		t.Errorf("usage: %v", u)
-	}
-}
-
 // BenchmarkUsage measures a PUT with usage and quotas, in entries of one and of eight requests.
 func BenchmarkUsage(b *testing.B) {
 	for _, requests := range []int{1, 8} {
@@ -185,7 +126,7 @@ func BenchmarkUsage(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				c.count(bucket, "key", object)
+				c.count(bucket, object)
 				if n%requests > 0 {
 					continue
 				}

@@ -45,7 +45,7 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	}
 	old := table.Users.Get(c.tx, []byte(r.Name))
 	switch {
-	case old == nil && c.reserved(r.Name):
+	case reserved(r.Name):
 		return nil, ozerr.New(ozerr.InvalidArgument,
 			"%s has the form of an account id or a canonical id, which new users cannot have as their name", r.Name)
 	case old == nil && r.MustExist:
@@ -120,23 +120,16 @@ func validUserName(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' || c == ',' || c == ':' })
 }
 
-// minioNamesLevel is the feature level from which validIAMName allows more than validUserName.
-const minioNamesLevel = 4
-
 // validIAMName is validUserName for the users and access keys of IAM. As on MinIO, they may also have colons and
 // letters outside ASCII, because their names come last in ARNs.
-func (c *call) validIAMName(name string) bool {
-	if FeatureLevel(c.tx) < minioNamesLevel {
-		return validUserName(name)
-	}
+func validIAMName(name string) bool {
 	return name != "" && len(name) <= maxUserName && name != identity.Anonymous && validText(name) &&
 		!strings.ContainsFunc(name, func(c rune) bool { return c == ' ' || c == ',' || (c > '~' && c <= '\u00a0') })
 }
 
-// reserved reports whether policies would take a user name for an account id or a canonical id. Before feature level 2,
-// users could have such names.
-func (c *call) reserved(name string) bool {
-	return FeatureLevel(c.tx) >= 2 && (identity.IsAccountID(name) || identity.IsCanonicalID(name))
+// reserved reports whether policies would take a user name for an account id or a canonical id.
+func reserved(name string) bool {
+	return identity.IsAccountID(name) || identity.IsCanonicalID(name)
 }
 
 func validText(s string) bool {

@@ -24,19 +24,14 @@ func findUser(f *ompb.FindUser) *ompb.Request {
 	return &ompb.Request{Op: &ompb.Request_FindUser{FindUser: f}}
 }
 
-// A new user cannot have the form of something else that policies name. Before level 2, they could.
+// A user cannot have the form of something else that policies name.
 func TestReservedNames(t *testing.T) {
 	m := testMachine(t)
-	m.must(setUser(&ompb.SetUser{Name: "123456789012"}))
-	version := m.must(changeIAM(0, iamUser("000000000000"))).GetIam().Version
-	m.must(&ompb.Request{Op: &ompb.Request_SetFeatureLevel{SetFeatureLevel: &ompb.SetFeatureLevel{Level: 2}}})
 	for _, name := range []string{"123456789013", identity.CanonicalID("alice")} {
 		m.wants(setUser(&ompb.SetUser{Name: name}), ozerr.InvalidArgument)
-		m.wants(changeIAM(version, iamUser(name)), ozerr.InvalidArgument)
+		m.wants(changeIAM(0, iamUser(name)), ozerr.InvalidArgument)
 	}
-	m.must(setUser(&ompb.SetUser{Name: "123456789012", DisplayName: proto.String("D.")})) // existing users stay
-	version = m.must(changeIAM(version, iamUser("000000000000"))).GetIam().Version
-	m.must(changeIAM(version, iamUser("12345678901"), iamUser("1234567890123"), iamUser(strings.ToUpper(identity.CanonicalID("alice")))))
+	m.must(changeIAM(0, iamUser("12345678901"), iamUser("1234567890123"), iamUser(strings.ToUpper(identity.CanonicalID("alice")))))
 }
 
 func TestUsers(t *testing.T) {

@@ -213,12 +213,13 @@ func TestVersionsInOneEntry(t *testing.T) {
 	}
 	wrong := removeVersion("bkt", "k", last.GetKey().Key.VersionId)
 	d := wrong.GetDeleteKeys().Keys[0]
-	d.Condition, d.IfGenerationOrdinal = &ompb.Condition{IfGeneration: m.index}, uint64(last.GetKey().Key.Ordinal)+2
+	d.Condition, d.IfSerial = &ompb.Condition{IfGeneration: m.index}, last.GetKey().Key.Serial-1
 	if r := m.must(wrong).GetDeletes().Results[0]; ozerr.Code(r.GetError().GetCode()) != ozerr.PreconditionFailed {
 		t.Errorf("%v", r)
 	}
-	d.IfGenerationOrdinal--
-	m.removed(removeVersion("bkt", "k", last.GetKey().Key.VersionId))
+	right := removeVersion("bkt", "k", last.GetKey().Key.VersionId)
+	right.GetDeleteKeys().Keys[0].IfSerial = last.GetKey().Key.Serial
+	m.removed(right)
 }
 
 // TestEmptyingInOneRequest deletes all versions of a key, the newest first, in one request.

@@ -15,15 +15,15 @@
 //	'b' bucket  volume 0x00 bucket                         BucketInfo
 //	's' s3name  bucket                                     volume name
 //	'k' key     bucket u64, raw key bytes                  key row (below) of the current version
-//	'w' versn   bucket u64, esc(key), ^gen u64, ^ord u32   key row of a noncurrent version or a delete marker
-//	'z' places  bucket u64, raw key bytes                  gen u64, ord u32 in 'w' of the null and the newest version
-//	'n' version bucket u64, esc(key), id                   gen u64, ord u32 of a version with an id of another store
+//	'w' versn   bucket u64, esc(key), ^order 16 B          key row of a noncurrent version or a delete marker
+//	'z' marker  bucket u64, raw key bytes                  order 16 B of the newest version, if it is a delete marker
+//	'n' version bucket u64, esc(key), id                   order 16 B of a version in 'w' whose id does not contain it
 //	'y' body    index u64, ordinal u32, chunk u32          KeyInfo with some blocks and parts
 //	'u' upload  bucket u64, esc(key), upload 24 B          UploadInfo, still open
 //	'U' done    bucket u64, esc(key), upload 24 B          UploadInfo, completed
 //	'T' doneAt  completed_ns u64, then the key of 'U'      empty
 //	'p' part    upload 24 B, number u32                    PartInfo
-//	'B' block   container u64, local u64                   refs u32, stored length u64, crc32c u32 (new rows)
+//	'B' block   container u64, local u64                   refs u32, stored length u64, crc32c u32
 //	'O' refrnce container u64, local u64, reference        empty
 //	'D' deleted index u64, ordinal u32                     DeletedBlock
 //	'C' contnr  container u64                              ContainerInfo
@@ -40,7 +40,7 @@
 //	            "k" id of an access key                    name of the IAMDocument with the access key
 //	'i' iam     kind/name                                  IAMDocument
 //	'j' iamHead (nothing)                                  IAMHead
-//	'q' usage   'b' bucket u64, 'v' volume, 'u' user, 'c'  Usage
+//	'q' usage   'b' bucket u64, 'v' volume, 'u' user       Usage
 //	'E' event   esc(target), index u64, ordinal u32        EventInfo
 //	'h' past    bucket u64, esc(key), index u64, ord u32   key row of a past version, removed at that position
 //	'H' removal bucket u64, index u64, ordinal u32         Removal
@@ -61,8 +61,7 @@
 //
 // A reference is
 //
-//   - for the null version of a key: 'K', bucket u64, raw key bytes
-//   - for another version: 'V', bucket u64, raw key bytes, generation u64, ordinal u32
+//   - for a version: 'V', bucket u64, raw key bytes, order 16 B
 //   - for a past version: 'H', bucket u64, index u64 and ordinal u32 of its removal
 //   - for a part: 'P', upload 24 B, number u32
 //
@@ -76,15 +75,11 @@
 // body rows of BodyPieces each, or fewer if they were appended. So no row grows with its object, or
 // comes near badger's threshold for its value log (1 MiB).
 //
-// (generation, ordinal) is the position of a version in time: the index of the entry that wrote it,
-// and an ordinal within the entry. The newest version of a key is in 'k', unless it is a delete
-// marker. Then the key has no 'k' row. So a bucket that never had versions has only 'k' rows, and a
-// listing of keys reads nothing else. A version that moves between 'k' and 'w' keeps its value, its
-// body rows and its reference rows.
-//
-// A 'z' row holds the positions of two rows in 'w': the null version, of which a key has at most one,
-// and the newest version if it is a delete marker. The second position is ignored if the key has a
-// 'k' row. A position without a row means that there is no such version.
+// The order of a version consists of KeyInfo.order_ns u64 and KeyInfo.serial u64. No two versions of
+// a bucket have the same serial, so they never share a row or a reference. The newest version of
+// a key is in 'k', unless it is a delete marker. Then the key has no 'k' row. So a bucket that
+// never had versions has only 'k' rows, and a listing of keys reads nothing else. A version that
+// moves between 'k' and 'w' keeps its value, its body rows and its reference rows.
 //
 // # Time and durability
 //

@@ -218,12 +218,17 @@ func divide(info, head, rest *ompb.KeyInfo) {
 		Checksums:    take(&rest.Checksums),
 		Replication:  take(&rest.Replication),
 		Generation:   take(&rest.Generation),
-		Ordinal:      take(&rest.Ordinal),
+		Serial:       take(&rest.Serial),
+		OrderNs:      take(&rest.OrderNs),
+		Origin:       take(&rest.Origin),
+		AddedIndex:   take(&rest.AddedIndex),
 		VersionId:    take(&rest.VersionId),
 		DeleteMarker: take(&rest.DeleteMarker),
 		CurrentSince: take(&rest.CurrentSince),
 		Writer:       take(&rest.Writer),
+		ByUndo:       take(&rest.ByUndo),
 		WrittenIndex: take(&rest.WrittenIndex),
+		WrittenNs:    take(&rest.WrittenNs),
 	}
 	if info.Meta.GetStorageClass() != "" {
 		rest.Meta = shallowCopy(&ompb.KeyMeta{}, info.Meta)
@@ -250,7 +255,7 @@ func shallowCopy[M any](out, m *M) *M {
 }
 
 // usualRow is enough bytes for the row of an object with one block and little metadata.
-const usualRow = 256
+const usualRow = 320
 
 func join(h *ompb.KeyInfo, b body, rest *ompb.KeyInfo) ([]byte, error) {
 	v := append(make([]byte, 0, usualRow), format)

@@ -17,7 +17,7 @@ func BucketKey(volume, bucket string) []byte {
 	return append(append([]byte(volume), 0), bucket...)
 }
 
-// ObjectKey returns the row key of the current version of an object. Its reference rows contain it after 'K'.
+// ObjectKey returns the row key of the current version of an object.
 func ObjectKey(bucket uint64, key string) []byte {
 	b := make([]byte, 0, 8+len(key))
 	return append(binary.BigEndian.AppendUint64(b, bucket), key...)
@@ -29,14 +29,15 @@ func NamePrefix(bucket uint64, prefix string) []byte { return appendEscapedPrefi
 
 // VersionsKey returns the prefix of the version rows of an object.
 func VersionsKey(bucket uint64, key string) []byte {
-	b := make([]byte, 0, 8+len(key)+2+positionSize)
+	b := make([]byte, 0, 8+len(key)+2+orderSize)
 	return AppendEscaped(binary.BigEndian.AppendUint64(b, bucket), key)
 }
 
-// VersionKey returns the row key of the version at (generation, ordinal). The newest version is the
-// first in byte order.
-func VersionKey(bucket uint64, key string, generation uint64, ordinal uint32) []byte {
-	return appendPosition(VersionsKey(bucket, key), ^generation, ^ordinal)
+// VersionKey returns the row key of the version with this KeyInfo.OrderNs, which must not be negative, and
+// KeyInfo.Serial. The newest version is the first in byte order.
+func VersionKey(bucket uint64, key string, orderNs int64, serial uint64) []byte {
+	b := binary.BigEndian.AppendUint64(VersionsKey(bucket, key), ^uint64(orderNs))
+	return binary.BigEndian.AppendUint64(b, ^serial)
 }
 
 // PastKey returns the row key of a past version that was removed at (index, ordinal).
@@ -50,13 +51,16 @@ func RemovalKey(bucket, index uint64, ordinal uint32) []byte {
 	return appendPosition(binary.BigEndian.AppendUint64(make([]byte, 0, 8+positionSize), bucket), index, ordinal)
 }
 
-// VersionIDKey returns the row key of a version id of another store.
+// VersionIDKey returns the row key of a version id in VersionIDs.
 func VersionIDKey(bucket uint64, key, id string) []byte {
 	return append(VersionsKey(bucket, key), id...)
 }
 
-// positionSize is the size of a generation and an ordinal in bytes.
-const positionSize = 12
+// Sizes in bytes.
+const (
+	positionSize = 12 // a raft index and an ordinal
+	orderSize    = 16 // the order of a version and its serial
+)
 
 func appendPosition(b []byte, index uint64, ordinal uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, index), ordinal)
@@ -64,7 +68,9 @@ func appendPosition(b []byte, index uint64, ordinal uint32) []byte {
 
 func objectName(row []byte) string { return string(row[8:]) }
 
-func versionName(row []byte) string { return Unescape(row[8 : len(row)-positionSize]) }
+func versionName(row []byte) string { return Unescape(row[8 : len(row)-orderSize]) }
+
+func pastName(row []byte) string { return Unescape(row[8 : len(row)-positionSize]) }
 
 // UploadKey returns the row key of an upload. With an empty upload, it is the prefix of the uploads
 // of an object.

@@ -573,7 +573,7 @@ func TestBufferedVersionRows(t *testing.T) {
 		bucket := rapid.SampledFrom([]uint64{1, 256, 257})
 		var rows [][]byte
 		for n := range uint64(rapid.IntRange(0, 20).Draw(rt, "rows")) {
-			row := VersionKey(bucket.Draw(rt, "bucket"), text.Draw(rt, "key"), n, 0)
+			row := VersionKey(bucket.Draw(rt, "bucket"), text.Draw(rt, "key"), int64(n), 0)
 			Versions.Put(tx, 1, row, &ompb.KeyInfo{})
 			rows = append(rows, row)
 			if rapid.IntRange(0, 3).Draw(rt, "delete") == 0 {

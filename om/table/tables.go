@@ -27,7 +27,7 @@ var (
 	UserNames  = Raw{'e'}
 	IAM        = rowsOf[ompb.IAMDocument]('i')
 	IAMHead    = rowsOf[ompb.IAMHead]('j')
-	Places     = Raw{'z'}
+	Markers    = Raw{'z'}
 	VersionIDs = Raw{'n'}
 	Events     = rowsOf[ompb.EventInfo]('E')
 	Restore    = rowsOf[ompb.RestoreInfo]('A')
@@ -58,7 +58,7 @@ var (
 var (
 	Keys     = KeyTable{Raw{'k'}, objectName}
 	Versions = KeyTable{Raw{versionRows}, versionName}
-	Past     = KeyTable{Raw{'h'}, versionName}
+	Past     = KeyTable{Raw{'h'}, pastName}
 )
 
 // versionRows is the table byte of Versions.

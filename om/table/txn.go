@@ -302,7 +302,7 @@ func (t *Txn) noteVersion(row string) {
 	if t.versions == nil {
 		t.versions = map[string][]string{}
 	}
-	of := row[:len(row)-positionSize]
+	of := row[:len(row)-orderSize]
 	t.versions[of] = append(t.versions[of], row)
 }
 

@@ -1,10 +1,8 @@
-// Package usage exports the size and the quota of buckets as metrics. It also counts the objects of
-// clusters that are older than these counts. Otherwise each change updates them, in om/state.
+// Package usage exports the size and the quota of buckets as metrics. Package state keeps the counts.
 package usage
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"sync"
 
@@ -15,16 +13,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
-
-// stepKeys is how many keys one log entry counts.
-const stepKeys = 1000
-
-// Count counts a batch of the objects that are older than the usage counts of this cluster, and reports whether there
-// are more. Only the leader can call it.
-func Count(ctx context.Context, node *raftnode.Node) (more bool, err error) {
-	resp, err := node.Change(ctx, ompb.New(&ompb.CountUsage{Limit: stepKeys}))
-	return resp.GetUsage().GetIncomplete(), err
-}
 
 // maxBuckets have metrics of their own. Each collection compares them with as many others.
 const maxBuckets = 1000

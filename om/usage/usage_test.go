@@ -26,7 +26,7 @@ func TestTheLargestBucketIsFoundAndKept(t *testing.T) {
 		}
 	}
 	change(ompb.New(&ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}))
-	change(ompb.New(&ompb.CountUsage{Limit: 1}), ompb.New(&ompb.RegisterNode{Node: &commonpb.Node{Id: "n"}}))
+	change(ompb.New(&ompb.RegisterNode{Node: &commonpb.Node{Id: "n"}}))
 	requests := []*ompb.Request{ompb.New(&ompb.CreateContainer{Nodes: []string{"n"}})}
 	for i := range 2*maxBuckets + 1 {
 		requests = append(requests, ompb.New(&ompb.CreateBucket{Volume: "vol", Bucket: fmt.Sprintf("b%04d", i), S3: true}))

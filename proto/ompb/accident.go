@@ -33,7 +33,3 @@ func (a *Accident) Describe() string {
 	}
 	return text
 }
-
-// Since returns the raft index from which the bucket had the removed version. For a noncurrent one, it is that of the
-// removal.
-func (r *Removal) Since() uint64 { return cmp.Or(r.Created, r.CurrentSince) }

@@ -497,8 +497,8 @@ func (x *ReplicationRule) GetScanning() bool {
 type ScanPosition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	Ordinal       uint32                 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
+	OrderNs       int64                  `protobuf:"varint,2,opt,name=order_ns,json=orderNs,proto3" json:"order_ns,omitempty"` // as in KeyInfo
+	Serial        uint64                 `protobuf:"varint,3,opt,name=serial,proto3" json:"serial,omitempty"`
 	DateNs        int64                  `protobuf:"varint,4,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"` // with which it is sent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -541,16 +541,16 @@ func (x *ScanPosition) GetKey() string {
 	return ""
 }
 
-func (x *ScanPosition) GetGeneration() uint64 {
+func (x *ScanPosition) GetOrderNs() int64 {
 	if x != nil {
-		return x.Generation
+		return x.OrderNs
 	}
 	return 0
 }
 
-func (x *ScanPosition) GetOrdinal() uint32 {
+func (x *ScanPosition) GetSerial() uint64 {
 	if x != nil {
-		return x.Ordinal
+		return x.Serial
 	}
 	return 0
 }
@@ -976,13 +976,11 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\bscanning\x18\v \x01(\bR\bscanning\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"l\n" +
 	"\fScanPosition\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\x12\x18\n" +
-	"\aordinal\x18\x03 \x01(\rR\aordinal\x12\x17\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
+	"\border_ns\x18\x02 \x01(\x03R\aorderNs\x12\x16\n" +
+	"\x06serial\x18\x03 \x01(\x04R\x06serial\x12\x17\n" +
 	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\xeb\x01\n" +
 	"\x06Unsent\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\x12\x10\n" +

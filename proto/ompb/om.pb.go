@@ -137,7 +137,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95, 0}
 }
 
 type Problem_Severity int32
@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147, 0}
 }
 
 type Request struct {
@@ -395,7 +395,6 @@ type Request struct {
 	//	*Request_ForgetContainers
 	//	*Request_SetContainerShards
 	//	*Request_SetTokenKeys
-	//	*Request_CountUsage
 	//	*Request_SetQuota
 	//	*Request_GetUsage
 	//	*Request_AdoptDatanodes
@@ -1205,15 +1204,6 @@ func (x *Request) GetSetTokenKeys() *SetTokenKeys {
 	return nil
 }
 
-func (x *Request) GetCountUsage() *CountUsage {
-	if x != nil {
-		if x, ok := x.Op.(*Request_CountUsage); ok {
-			return x.CountUsage
-		}
-	}
-	return nil
-}
-
 func (x *Request) GetSetQuota() *SetQuota {
 	if x != nil {
 		if x, ok := x.Op.(*Request_SetQuota); ok {
@@ -1772,10 +1762,6 @@ type Request_SetTokenKeys struct {
 	SetTokenKeys *SetTokenKeys `protobuf:"bytes,92,opt,name=set_token_keys,json=setTokenKeys,proto3,oneof"`
 }
 
-type Request_CountUsage struct {
-	CountUsage *CountUsage `protobuf:"bytes,184,opt,name=count_usage,json=countUsage,proto3,oneof"`
-}
-
 type Request_SetQuota struct {
 	SetQuota *SetQuota `protobuf:"bytes,185,opt,name=set_quota,json=setQuota,proto3,oneof"`
 }
@@ -2037,8 +2023,6 @@ func (*Request_ForgetContainers) isRequest_Op() {}
 func (*Request_SetContainerShards) isRequest_Op() {}
 
 func (*Request_SetTokenKeys) isRequest_Op() {}
-
-func (*Request_CountUsage) isRequest_Op() {}
 
 func (*Request_SetQuota) isRequest_Op() {}
 
@@ -3811,14 +3795,11 @@ func (x *BucketInfo) GetFork() *Fork {
 // Usage is the size of the objects in a bucket, in a volume or in the buckets of a user, with its
 // limits. The row of the cluster has the progress of CountUsage.
 type Usage struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Bytes        uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`                                   // sizes of all versions and of the parts of open uploads
-	Objects      uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                               // all versions, without delete markers
-	QuotaBytes   uint64                 `protobuf:"varint,3,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`       // 0: no limit
-	QuotaObjects uint64                 `protobuf:"varint,4,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"` // 0: no limit
-	// Not everything has been counted yet. In a bucket, only keys up to counted_to are counted.
-	Incomplete    bool   `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
-	CountedTo     []byte `protobuf:"bytes,6,opt,name=counted_to,json=countedTo,proto3" json:"counted_to,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`                                   // sizes of all versions and of the parts of open uploads
+	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                               // all versions, without delete markers
+	QuotaBytes    uint64                 `protobuf:"varint,3,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`       // 0: no limit
+	QuotaObjects  uint64                 `protobuf:"varint,4,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"` // 0: no limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3881,66 +3862,6 @@ func (x *Usage) GetQuotaObjects() uint64 {
 	return 0
 }
 
-func (x *Usage) GetIncomplete() bool {
-	if x != nil {
-		return x.Incomplete
-	}
-	return false
-}
-
-func (x *Usage) GetCountedTo() []byte {
-	if x != nil {
-		return x.CountedTo
-	}
-	return nil
-}
-
-// CountUsage counts up to limit more of the objects that were written before om counted them. The
-// response is a Usage that is incomplete until the last step.
-type CountUsage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Limit         uint32                 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CountUsage) Reset() {
-	*x = CountUsage{}
-	mi := &file_ompb_om_proto_msgTypes[16]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CountUsage) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CountUsage) ProtoMessage() {}
-
-func (x *CountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[16]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CountUsage.ProtoReflect.Descriptor instead.
-func (*CountUsage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{16}
-}
-
-func (x *CountUsage) GetLimit() uint32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
 type UsageScope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Scope:
@@ -3955,7 +3876,7 @@ type UsageScope struct {
 
 func (x *UsageScope) Reset() {
 	*x = UsageScope{}
-	mi := &file_ompb_om_proto_msgTypes[17]
+	mi := &file_ompb_om_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3967,7 +3888,7 @@ func (x *UsageScope) String() string {
 func (*UsageScope) ProtoMessage() {}
 
 func (x *UsageScope) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[17]
+	mi := &file_ompb_om_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3980,7 +3901,7 @@ func (x *UsageScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageScope.ProtoReflect.Descriptor instead.
 func (*UsageScope) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{17}
+	return file_ompb_om_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UsageScope) GetScope() isUsageScope_Scope {
@@ -4048,7 +3969,7 @@ type GetUsage struct {
 
 func (x *GetUsage) Reset() {
 	*x = GetUsage{}
-	mi := &file_ompb_om_proto_msgTypes[18]
+	mi := &file_ompb_om_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4060,7 +3981,7 @@ func (x *GetUsage) String() string {
 func (*GetUsage) ProtoMessage() {}
 
 func (x *GetUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[18]
+	mi := &file_ompb_om_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4073,7 +3994,7 @@ func (x *GetUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsage.ProtoReflect.Descriptor instead.
 func (*GetUsage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{18}
+	return file_ompb_om_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetUsage) GetOf() *UsageScope {
@@ -4095,7 +4016,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_ompb_om_proto_msgTypes[19]
+	mi := &file_ompb_om_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4107,7 +4028,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[19]
+	mi := &file_ompb_om_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4120,7 +4041,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{19}
+	return file_ompb_om_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetQuota) GetOf() *UsageScope {
@@ -4156,7 +4077,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_ompb_om_proto_msgTypes[20]
+	mi := &file_ompb_om_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4168,7 +4089,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[20]
+	mi := &file_ompb_om_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +4102,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{20}
+	return file_ompb_om_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ObjectLock) GetMode() string {
@@ -4217,7 +4138,7 @@ type PublicAccessBlock struct {
 
 func (x *PublicAccessBlock) Reset() {
 	*x = PublicAccessBlock{}
-	mi := &file_ompb_om_proto_msgTypes[21]
+	mi := &file_ompb_om_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4229,7 +4150,7 @@ func (x *PublicAccessBlock) String() string {
 func (*PublicAccessBlock) ProtoMessage() {}
 
 func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[21]
+	mi := &file_ompb_om_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4242,7 +4163,7 @@ func (x *PublicAccessBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicAccessBlock.ProtoReflect.Descriptor instead.
 func (*PublicAccessBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{21}
+	return file_ompb_om_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PublicAccessBlock) GetBlockPublicAcls() bool {
@@ -4285,7 +4206,7 @@ type DefaultEncryption struct {
 
 func (x *DefaultEncryption) Reset() {
 	*x = DefaultEncryption{}
-	mi := &file_ompb_om_proto_msgTypes[22]
+	mi := &file_ompb_om_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4218,7 @@ func (x *DefaultEncryption) String() string {
 func (*DefaultEncryption) ProtoMessage() {}
 
 func (x *DefaultEncryption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[22]
+	mi := &file_ompb_om_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4231,7 @@ func (x *DefaultEncryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefaultEncryption.ProtoReflect.Descriptor instead.
 func (*DefaultEncryption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{22}
+	return file_ompb_om_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DefaultEncryption) GetAlgorithm() string {
@@ -4353,7 +4274,7 @@ type ACL struct {
 
 func (x *ACL) Reset() {
 	*x = ACL{}
-	mi := &file_ompb_om_proto_msgTypes[23]
+	mi := &file_ompb_om_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4286,7 @@ func (x *ACL) String() string {
 func (*ACL) ProtoMessage() {}
 
 func (x *ACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[23]
+	mi := &file_ompb_om_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4299,7 @@ func (x *ACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACL.ProtoReflect.Descriptor instead.
 func (*ACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{23}
+	return file_ompb_om_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ACL) GetOwner() string {
@@ -4406,7 +4327,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_ompb_om_proto_msgTypes[24]
+	mi := &file_ompb_om_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4418,7 +4339,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[24]
+	mi := &file_ompb_om_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4431,7 +4352,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{24}
+	return file_ompb_om_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Grant) GetId() string {
@@ -4485,7 +4406,7 @@ type SetBucket struct {
 
 func (x *SetBucket) Reset() {
 	*x = SetBucket{}
-	mi := &file_ompb_om_proto_msgTypes[25]
+	mi := &file_ompb_om_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4497,7 +4418,7 @@ func (x *SetBucket) String() string {
 func (*SetBucket) ProtoMessage() {}
 
 func (x *SetBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[25]
+	mi := &file_ompb_om_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4510,7 +4431,7 @@ func (x *SetBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBucket.ProtoReflect.Descriptor instead.
 func (*SetBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{25}
+	return file_ompb_om_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetBucket) GetRef() *BucketRef {
@@ -4766,7 +4687,7 @@ type ReplicationConfig struct {
 
 func (x *ReplicationConfig) Reset() {
 	*x = ReplicationConfig{}
-	mi := &file_ompb_om_proto_msgTypes[26]
+	mi := &file_ompb_om_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4778,7 +4699,7 @@ func (x *ReplicationConfig) String() string {
 func (*ReplicationConfig) ProtoMessage() {}
 
 func (x *ReplicationConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[26]
+	mi := &file_ompb_om_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4791,7 +4712,7 @@ func (x *ReplicationConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationConfig.ProtoReflect.Descriptor instead.
 func (*ReplicationConfig) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{26}
+	return file_ompb_om_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReplicationConfig) GetReplication() string {
@@ -4827,7 +4748,7 @@ type ChangeTargets struct {
 
 func (x *ChangeTargets) Reset() {
 	*x = ChangeTargets{}
-	mi := &file_ompb_om_proto_msgTypes[27]
+	mi := &file_ompb_om_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +4760,7 @@ func (x *ChangeTargets) String() string {
 func (*ChangeTargets) ProtoMessage() {}
 
 func (x *ChangeTargets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[27]
+	mi := &file_ompb_om_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +4773,7 @@ func (x *ChangeTargets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTargets.ProtoReflect.Descriptor instead.
 func (*ChangeTargets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{27}
+	return file_ompb_om_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeTargets) GetRef() *BucketRef {
@@ -4958,7 +4879,7 @@ type ListTargets struct {
 
 func (x *ListTargets) Reset() {
 	*x = ListTargets{}
-	mi := &file_ompb_om_proto_msgTypes[28]
+	mi := &file_ompb_om_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4970,7 +4891,7 @@ func (x *ListTargets) String() string {
 func (*ListTargets) ProtoMessage() {}
 
 func (x *ListTargets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[28]
+	mi := &file_ompb_om_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4983,7 +4904,7 @@ func (x *ListTargets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTargets.ProtoReflect.Descriptor instead.
 func (*ListTargets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{28}
+	return file_ompb_om_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListTargets) GetRef() *BucketRef {
@@ -5008,7 +4929,7 @@ type BucketDocument struct {
 
 func (x *BucketDocument) Reset() {
 	*x = BucketDocument{}
-	mi := &file_ompb_om_proto_msgTypes[29]
+	mi := &file_ompb_om_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5020,7 +4941,7 @@ func (x *BucketDocument) String() string {
 func (*BucketDocument) ProtoMessage() {}
 
 func (x *BucketDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[29]
+	mi := &file_ompb_om_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5033,7 +4954,7 @@ func (x *BucketDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDocument.ProtoReflect.Descriptor instead.
 func (*BucketDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{29}
+	return file_ompb_om_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BucketDocument) GetKind() string {
@@ -5076,7 +4997,7 @@ type GetBucketDocument struct {
 
 func (x *GetBucketDocument) Reset() {
 	*x = GetBucketDocument{}
-	mi := &file_ompb_om_proto_msgTypes[30]
+	mi := &file_ompb_om_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5088,7 +5009,7 @@ func (x *GetBucketDocument) String() string {
 func (*GetBucketDocument) ProtoMessage() {}
 
 func (x *GetBucketDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[30]
+	mi := &file_ompb_om_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5101,7 +5022,7 @@ func (x *GetBucketDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketDocument.ProtoReflect.Descriptor instead.
 func (*GetBucketDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{30}
+	return file_ompb_om_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetBucketDocument) GetRef() *BucketRef {
@@ -5143,7 +5064,7 @@ type Lifecycle struct {
 
 func (x *Lifecycle) Reset() {
 	*x = Lifecycle{}
-	mi := &file_ompb_om_proto_msgTypes[31]
+	mi := &file_ompb_om_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5076,7 @@ func (x *Lifecycle) String() string {
 func (*Lifecycle) ProtoMessage() {}
 
 func (x *Lifecycle) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[31]
+	mi := &file_ompb_om_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5089,7 @@ func (x *Lifecycle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lifecycle.ProtoReflect.Descriptor instead.
 func (*Lifecycle) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{31}
+	return file_ompb_om_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Lifecycle) GetRules() []*LifecycleRule {
@@ -5208,7 +5129,7 @@ type LifecycleRule struct {
 
 func (x *LifecycleRule) Reset() {
 	*x = LifecycleRule{}
-	mi := &file_ompb_om_proto_msgTypes[32]
+	mi := &file_ompb_om_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5220,7 +5141,7 @@ func (x *LifecycleRule) String() string {
 func (*LifecycleRule) ProtoMessage() {}
 
 func (x *LifecycleRule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[32]
+	mi := &file_ompb_om_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5233,7 +5154,7 @@ func (x *LifecycleRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleRule.ProtoReflect.Descriptor instead.
 func (*LifecycleRule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{32}
+	return file_ompb_om_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LifecycleRule) GetId() string {
@@ -5351,7 +5272,7 @@ type Notification struct {
 
 func (x *Notification) Reset() {
 	*x = Notification{}
-	mi := &file_ompb_om_proto_msgTypes[33]
+	mi := &file_ompb_om_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5363,7 +5284,7 @@ func (x *Notification) String() string {
 func (*Notification) ProtoMessage() {}
 
 func (x *Notification) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[33]
+	mi := &file_ompb_om_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5376,7 +5297,7 @@ func (x *Notification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notification.ProtoReflect.Descriptor instead.
 func (*Notification) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{33}
+	return file_ompb_om_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Notification) GetTargets() []*NotificationTarget {
@@ -5400,7 +5321,7 @@ type NotificationTarget struct {
 
 func (x *NotificationTarget) Reset() {
 	*x = NotificationTarget{}
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5333,7 @@ func (x *NotificationTarget) String() string {
 func (*NotificationTarget) ProtoMessage() {}
 
 func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5346,7 @@ func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationTarget.ProtoReflect.Descriptor instead.
 func (*NotificationTarget) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{34}
+	return file_ompb_om_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NotificationTarget) GetId() string {
@@ -5480,7 +5401,7 @@ type BucketList struct {
 
 func (x *BucketList) Reset() {
 	*x = BucketList{}
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5413,7 @@ func (x *BucketList) String() string {
 func (*BucketList) ProtoMessage() {}
 
 func (x *BucketList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5426,7 @@ func (x *BucketList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketList.ProtoReflect.Descriptor instead.
 func (*BucketList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{35}
+	return file_ompb_om_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BucketList) GetBuckets() []*BucketInfo {
@@ -5535,7 +5456,7 @@ type KeyMeta struct {
 
 func (x *KeyMeta) Reset() {
 	*x = KeyMeta{}
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5547,7 +5468,7 @@ func (x *KeyMeta) String() string {
 func (*KeyMeta) ProtoMessage() {}
 
 func (x *KeyMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5560,7 +5481,7 @@ func (x *KeyMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyMeta.ProtoReflect.Descriptor instead.
 func (*KeyMeta) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{36}
+	return file_ompb_om_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeyMeta) GetMetadata() map[string]string {
@@ -5604,7 +5525,7 @@ type Checksum struct {
 
 func (x *Checksum) Reset() {
 	*x = Checksum{}
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5616,7 +5537,7 @@ func (x *Checksum) String() string {
 func (*Checksum) ProtoMessage() {}
 
 func (x *Checksum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5629,7 +5550,7 @@ func (x *Checksum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checksum.ProtoReflect.Descriptor instead.
 func (*Checksum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{37}
+	return file_ompb_om_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Checksum) GetAlgorithm() string {
@@ -5667,7 +5588,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5679,7 +5600,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5692,7 +5613,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{38}
+	return file_ompb_om_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Part) GetNumber() uint32 {
@@ -5750,10 +5671,8 @@ type KeyInfo struct {
 	Blocks       []*commonpb.Block      `protobuf:"bytes,9,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	Parts        []*Part                `protobuf:"bytes,10,rep,name=parts,proto3" json:"parts,omitempty"` // of a multipart object, in order
 	Replication  string                 `protobuf:"bytes,11,opt,name=replication,proto3" json:"replication,omitempty"`
-	Generation   uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                         // raft index that wrote this version
 	VersionId    string                 `protobuf:"bytes,13,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`           // "" is the null version
 	DeleteMarker bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the key was deleted
-	Ordinal      uint32                 `protobuf:"varint,15,opt,name=ordinal,proto3" json:"ordinal,omitempty"`                               // within the entry; (generation, ordinal) orders versions
 	Latest       bool                   `protobuf:"varint,16,opt,name=latest,proto3" json:"latest,omitempty"`                                 // in responses only
 	Acl          *ACL                   `protobuf:"bytes,17,opt,name=acl,proto3" json:"acl,omitempty"`                                        // unset: private
 	Retention    *Retention             `protobuf:"bytes,18,opt,name=retention,proto3" json:"retention,omitempty"`
@@ -5763,17 +5682,29 @@ type KeyInfo struct {
 	Imported     bool                   `protobuf:"varint,22,opt,name=imported,proto3" json:"imported,omitempty"`                               // copied from another store, with the date of the original; or a marker that expired such a copy
 	Replicated   bool                   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                          // with imported: by replication, and not by an import
 	Appends      *Appends               `protobuf:"bytes,23,opt,name=appends,proto3" json:"appends,omitempty"`                                  // unset: nothing was added to this version
-	CurrentSince uint64                 `protobuf:"varint,220,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`  // raft index at which it became the current version; 0: generation
-	// Raft index at which its first bytes were written; 0: the smaller one of generation and current_since.
-	WrittenIndex  uint64 `protobuf:"varint,470,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
-	Writer        string `protobuf:"bytes,221,opt,name=writer,proto3" json:"writer,omitempty"` // the actor (see Request) that wrote it; "": the owner
+	// Identity: a number that no other version of the bucket has ever had. A fork inherits it.
+	Serial uint64 `protobuf:"varint,15,opt,name=serial,proto3" json:"serial,omitempty"`
+	// Order among the versions of the key: the date of a copy from another store, and otherwise a time after that of
+	// the newest version. The serial breaks ties.
+	OrderNs int64 `protobuf:"fixed64,24,opt,name=order_ns,json=orderNs,proto3" json:"order_ns,omitempty"`
+	// Content: the serial of the version of which a rename or an undo has made this one a copy; otherwise its own.
+	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
+	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
+	// itself keep them.
+	WrittenIndex  uint64 `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
+	WrittenNs     int64  `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
+	AddedIndex    uint64 `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`       // raft index at which the bucket got this version
+	Generation    uint64 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                         // for conditions: added_index, or the raft index of the last append
+	CurrentSince  uint64 `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"` // raft index at which it last became the current version, or else added_index
+	Writer        string `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                  // the actor (see Request) who made it current; "": the owner
+	ByUndo        bool   `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                   // an undo made it current
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5716,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5729,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{39}
+	return file_ompb_om_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeyInfo) GetKey() string {
@@ -5878,13 +5809,6 @@ func (x *KeyInfo) GetReplication() string {
 	return ""
 }
 
-func (x *KeyInfo) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
 func (x *KeyInfo) GetVersionId() string {
 	if x != nil {
 		return x.VersionId
@@ -5897,13 +5821,6 @@ func (x *KeyInfo) GetDeleteMarker() bool {
 		return x.DeleteMarker
 	}
 	return false
-}
-
-func (x *KeyInfo) GetOrdinal() uint32 {
-	if x != nil {
-		return x.Ordinal
-	}
-	return 0
 }
 
 func (x *KeyInfo) GetLatest() bool {
@@ -5969,9 +5886,23 @@ func (x *KeyInfo) GetAppends() *Appends {
 	return nil
 }
 
-func (x *KeyInfo) GetCurrentSince() uint64 {
+func (x *KeyInfo) GetSerial() uint64 {
 	if x != nil {
-		return x.CurrentSince
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetOrderNs() int64 {
+	if x != nil {
+		return x.OrderNs
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
 	}
 	return 0
 }
@@ -5983,11 +5914,46 @@ func (x *KeyInfo) GetWrittenIndex() uint64 {
 	return 0
 }
 
+func (x *KeyInfo) GetWrittenNs() int64 {
+	if x != nil {
+		return x.WrittenNs
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetAddedIndex() uint64 {
+	if x != nil {
+		return x.AddedIndex
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetCurrentSince() uint64 {
+	if x != nil {
+		return x.CurrentSince
+	}
+	return 0
+}
+
 func (x *KeyInfo) GetWriter() string {
 	if x != nil {
 		return x.Writer
 	}
 	return ""
+}
+
+func (x *KeyInfo) GetByUndo() bool {
+	if x != nil {
+		return x.ByUndo
+	}
+	return false
 }
 
 // Appends has the state of the parts of a key, so that the next append does not have to read
@@ -6003,7 +5969,7 @@ type Appends struct {
 
 func (x *Appends) Reset() {
 	*x = Appends{}
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6015,7 +5981,7 @@ func (x *Appends) String() string {
 func (*Appends) ProtoMessage() {}
 
 func (x *Appends) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6028,7 +5994,7 @@ func (x *Appends) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appends.ProtoReflect.Descriptor instead.
 func (*Appends) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{40}
+	return file_ompb_om_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Appends) GetParts() uint32 {
@@ -6063,7 +6029,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6075,7 +6041,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6088,7 +6054,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{41}
+	return file_ompb_om_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Retention) GetMode() string {
@@ -6127,7 +6093,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6139,7 +6105,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6152,7 +6118,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{42}
+	return file_ompb_om_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Encryption) GetKind() string {
@@ -6245,7 +6211,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6257,7 +6223,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6270,7 +6236,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{43}
+	return file_ompb_om_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Condition) GetIfMatch() []string {
@@ -6357,7 +6323,7 @@ type CommitKey struct {
 
 func (x *CommitKey) Reset() {
 	*x = CommitKey{}
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6335,7 @@ func (x *CommitKey) String() string {
 func (*CommitKey) ProtoMessage() {}
 
 func (x *CommitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6348,7 @@ func (x *CommitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKey.ProtoReflect.Descriptor instead.
 func (*CommitKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{44}
+	return file_ompb_om_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommitKey) GetRef() *BucketRef {
@@ -6527,7 +6493,7 @@ type GetKey struct {
 
 func (x *GetKey) Reset() {
 	*x = GetKey{}
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6539,7 +6505,7 @@ func (x *GetKey) String() string {
 func (*GetKey) ProtoMessage() {}
 
 func (x *GetKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6552,7 +6518,7 @@ func (x *GetKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKey.ProtoReflect.Descriptor instead.
 func (*GetKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{45}
+	return file_ompb_om_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetKey) GetRef() *BucketRef {
@@ -6607,14 +6573,13 @@ type KeyResult struct {
 	SourceVersionId   string               `protobuf:"bytes,4,opt,name=source_version_id,json=sourceVersionId,proto3" json:"source_version_id,omitempty"`       // CopyKey: the version that was copied, "" if its bucket never had versions
 	KeptNs            int64                `protobuf:"varint,5,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`                                   // GetKey: to read blocks for longer, a client sends KeepBlocks three times in each such period
 	ReplicationStatus string               `protobuf:"bytes,200,opt,name=replication_status,json=replicationStatus,proto3" json:"replication_status,omitempty"` // GetKey: PENDING, FAILED or COMPLETED; "": no rule is known to cover the version
-	AtIndex           uint64               `protobuf:"varint,220,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                              // GetKey with `at`: as in KeyList
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6591,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6639,7 +6604,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{46}
+	return file_ompb_om_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyResult) GetKey() *KeyInfo {
@@ -6684,13 +6649,6 @@ func (x *KeyResult) GetReplicationStatus() string {
 	return ""
 }
 
-func (x *KeyResult) GetAtIndex() uint64 {
-	if x != nil {
-		return x.AtIndex
-	}
-	return 0
-}
-
 type Replicas struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*commonpb.Node       `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -6701,7 +6659,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6713,7 +6671,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6726,7 +6684,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{47}
+	return file_ompb_om_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Replicas) GetNodes() []*commonpb.Node {
@@ -6759,7 +6717,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6771,7 +6729,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6784,7 +6742,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+	return file_ompb_om_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListKeys) GetRef() *BucketRef {
@@ -6851,15 +6809,13 @@ type KeyList struct {
 	CommonPrefixes []string               `protobuf:"bytes,2,rep,name=common_prefixes,json=commonPrefixes,proto3" json:"common_prefixes,omitempty"`
 	Truncated      bool                   `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	Next           string                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"` // last key or common prefix of this page: `after` for the next page
-	// With `at`: the At.index that it stands for.
-	AtIndex       uint64 `protobuf:"varint,220,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6871,7 +6827,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6884,7 +6840,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+	return file_ompb_om_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeyList) GetKeys() []*KeyInfo {
@@ -6915,13 +6871,6 @@ func (x *KeyList) GetNext() string {
 	return ""
 }
 
-func (x *KeyList) GetAtIndex() uint64 {
-	if x != nil {
-		return x.AtIndex
-	}
-	return 0
-}
-
 // ListVersions lists versions and delete markers by key, the newest first.
 type ListVersions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6939,7 +6888,7 @@ type ListVersions struct {
 
 func (x *ListVersions) Reset() {
 	*x = ListVersions{}
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6951,7 +6900,7 @@ func (x *ListVersions) String() string {
 func (*ListVersions) ProtoMessage() {}
 
 func (x *ListVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6964,7 +6913,7 @@ func (x *ListVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
 func (*ListVersions) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+	return file_ompb_om_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListVersions) GetRef() *BucketRef {
@@ -7036,7 +6985,7 @@ type VersionList struct {
 
 func (x *VersionList) Reset() {
 	*x = VersionList{}
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7048,7 +6997,7 @@ func (x *VersionList) String() string {
 func (*VersionList) ProtoMessage() {}
 
 func (x *VersionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7061,7 +7010,7 @@ func (x *VersionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionList.ProtoReflect.Descriptor instead.
 func (*VersionList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+	return file_ompb_om_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VersionList) GetVersions() []*KeyInfo {
@@ -7111,7 +7060,7 @@ type DeleteKeys struct {
 
 func (x *DeleteKeys) Reset() {
 	*x = DeleteKeys{}
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7072,7 @@ func (x *DeleteKeys) String() string {
 func (*DeleteKeys) ProtoMessage() {}
 
 func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7085,7 @@ func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeys.ProtoReflect.Descriptor instead.
 func (*DeleteKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+	return file_ompb_om_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteKeys) GetRef() *BucketRef {
@@ -7168,13 +7117,13 @@ func (x *DeleteKeys) GetLifecycle() bool {
 }
 
 type KeyToDelete struct {
-	state               protoimpl.MessageState `protogen:"open.v1"`
-	Key                 string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Condition           *Condition             `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"`
-	MustExist           bool                   `protobuf:"varint,3,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"` // return KEY_NOT_FOUND for a missing key, which S3 does not do
-	VersionId           string                 `protobuf:"bytes,4,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`  // "": delete the key, which adds a delete marker in buckets with versioning
-	BypassGovernance    bool                   `protobuf:"varint,5,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
-	IfGenerationOrdinal uint64                 `protobuf:"varint,6,opt,name=if_generation_ordinal,json=ifGenerationOrdinal,proto3" json:"if_generation_ordinal,omitempty"` // with condition.if_generation: ordinal + 1; 0: unset
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Key              string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Condition        *Condition             `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"`
+	MustExist        bool                   `protobuf:"varint,3,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"` // return KEY_NOT_FOUND for a missing key, which S3 does not do
+	VersionId        string                 `protobuf:"bytes,4,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`  // "": delete the key, which adds a delete marker in buckets with versioning
+	BypassGovernance bool                   `protobuf:"varint,5,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
+	IfSerial         uint64                 `protobuf:"varint,6,opt,name=if_serial,json=ifSerial,proto3" json:"if_serial,omitempty"` // delete only the version with this KeyInfo.serial; 0: unset
 	// With version_id, for lifecycle rules: delete only a delete marker that is the only version of its
 	// key, or only a version that is not the newest of its key. Otherwise PRECONDITION_FAILED.
 	OnlyLoneMarker bool   `protobuf:"varint,7,opt,name=only_lone_marker,json=onlyLoneMarker,proto3" json:"only_lone_marker,omitempty"`
@@ -7187,7 +7136,7 @@ type KeyToDelete struct {
 
 func (x *KeyToDelete) Reset() {
 	*x = KeyToDelete{}
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7199,7 +7148,7 @@ func (x *KeyToDelete) String() string {
 func (*KeyToDelete) ProtoMessage() {}
 
 func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7212,7 +7161,7 @@ func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToDelete.ProtoReflect.Descriptor instead.
 func (*KeyToDelete) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+	return file_ompb_om_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KeyToDelete) GetKey() string {
@@ -7250,9 +7199,9 @@ func (x *KeyToDelete) GetBypassGovernance() bool {
 	return false
 }
 
-func (x *KeyToDelete) GetIfGenerationOrdinal() uint64 {
+func (x *KeyToDelete) GetIfSerial() uint64 {
 	if x != nil {
-		return x.IfGenerationOrdinal
+		return x.IfSerial
 	}
 	return 0
 }
@@ -7294,7 +7243,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7306,7 +7255,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7319,7 +7268,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+	return file_ompb_om_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -7343,7 +7292,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7355,7 +7304,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7368,7 +7317,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{55}
+	return file_ompb_om_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteResult) GetKey() string {
@@ -7442,7 +7391,7 @@ type CopyKey struct {
 
 func (x *CopyKey) Reset() {
 	*x = CopyKey{}
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7454,7 +7403,7 @@ func (x *CopyKey) String() string {
 func (*CopyKey) ProtoMessage() {}
 
 func (x *CopyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7467,7 +7416,7 @@ func (x *CopyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyKey.ProtoReflect.Descriptor instead.
 func (*CopyKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{56}
+	return file_ompb_om_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CopyKey) GetSource() *BucketRef {
@@ -7614,7 +7563,7 @@ type RenameKey struct {
 
 func (x *RenameKey) Reset() {
 	*x = RenameKey{}
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7626,7 +7575,7 @@ func (x *RenameKey) String() string {
 func (*RenameKey) ProtoMessage() {}
 
 func (x *RenameKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7639,7 +7588,7 @@ func (x *RenameKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameKey.ProtoReflect.Descriptor instead.
 func (*RenameKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{57}
+	return file_ompb_om_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RenameKey) GetRef() *BucketRef {
@@ -7712,7 +7661,7 @@ type SetKeyTags struct {
 
 func (x *SetKeyTags) Reset() {
 	*x = SetKeyTags{}
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7724,7 +7673,7 @@ func (x *SetKeyTags) String() string {
 func (*SetKeyTags) ProtoMessage() {}
 
 func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7737,7 +7686,7 @@ func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyTags.ProtoReflect.Descriptor instead.
 func (*SetKeyTags) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{58}
+	return file_ompb_om_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetKeyTags) GetRef() *BucketRef {
@@ -7796,7 +7745,7 @@ type SetKeyACL struct {
 
 func (x *SetKeyACL) Reset() {
 	*x = SetKeyACL{}
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7808,7 +7757,7 @@ func (x *SetKeyACL) String() string {
 func (*SetKeyACL) ProtoMessage() {}
 
 func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7821,7 +7770,7 @@ func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyACL.ProtoReflect.Descriptor instead.
 func (*SetKeyACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{59}
+	return file_ompb_om_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetKeyACL) GetRef() *BucketRef {
@@ -7885,7 +7834,7 @@ type SetKeyLock struct {
 
 func (x *SetKeyLock) Reset() {
 	*x = SetKeyLock{}
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7897,7 +7846,7 @@ func (x *SetKeyLock) String() string {
 func (*SetKeyLock) ProtoMessage() {}
 
 func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7910,7 +7859,7 @@ func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyLock.ProtoReflect.Descriptor instead.
 func (*SetKeyLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{60}
+	return file_ompb_om_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetKeyLock) GetRef() *BucketRef {
@@ -8011,7 +7960,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8023,7 +7972,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8036,7 +7985,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{61}
+	return file_ompb_om_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CreateUpload) GetRef() *BucketRef {
@@ -8132,7 +8081,6 @@ func (x *CreateUpload) GetInitiator() string {
 
 type UploadInfo struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
-	Counted           bool                   `protobuf:"varint,50,opt,name=counted,proto3" json:"counted,omitempty"` // its parts count in the usage of the bucket
 	UploadId          string                 `protobuf:"bytes,1,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	Key               string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	InitiatedNs       int64                  `protobuf:"varint,3,opt,name=initiated_ns,json=initiatedNs,proto3" json:"initiated_ns,omitempty"`
@@ -8159,7 +8107,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +8119,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,14 +8132,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{62}
-}
-
-func (x *UploadInfo) GetCounted() bool {
-	if x != nil {
-		return x.Counted
-	}
-	return false
+	return file_ompb_om_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UploadInfo) GetUploadId() string {
@@ -8339,7 +8280,7 @@ type GetUpload struct {
 
 func (x *GetUpload) Reset() {
 	*x = GetUpload{}
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8351,7 +8292,7 @@ func (x *GetUpload) String() string {
 func (*GetUpload) ProtoMessage() {}
 
 func (x *GetUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8364,7 +8305,7 @@ func (x *GetUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpload.ProtoReflect.Descriptor instead.
 func (*GetUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{63}
+	return file_ompb_om_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetUpload) GetRef() *BucketRef {
@@ -8414,7 +8355,7 @@ type CommitPart struct {
 
 func (x *CommitPart) Reset() {
 	*x = CommitPart{}
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8426,7 +8367,7 @@ func (x *CommitPart) String() string {
 func (*CommitPart) ProtoMessage() {}
 
 func (x *CommitPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8439,7 +8380,7 @@ func (x *CommitPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPart.ProtoReflect.Descriptor instead.
 func (*CommitPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{64}
+	return file_ompb_om_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CommitPart) GetRef() *BucketRef {
@@ -8534,7 +8475,7 @@ type PartInfo struct {
 
 func (x *PartInfo) Reset() {
 	*x = PartInfo{}
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8546,7 +8487,7 @@ func (x *PartInfo) String() string {
 func (*PartInfo) ProtoMessage() {}
 
 func (x *PartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8559,7 +8500,7 @@ func (x *PartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartInfo.ProtoReflect.Descriptor instead.
 func (*PartInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{65}
+	return file_ompb_om_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PartInfo) GetNumber() uint32 {
@@ -8625,7 +8566,7 @@ type ListParts struct {
 
 func (x *ListParts) Reset() {
 	*x = ListParts{}
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8637,7 +8578,7 @@ func (x *ListParts) String() string {
 func (*ListParts) ProtoMessage() {}
 
 func (x *ListParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8650,7 +8591,7 @@ func (x *ListParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParts.ProtoReflect.Descriptor instead.
 func (*ListParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{66}
+	return file_ompb_om_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListParts) GetRef() *BucketRef {
@@ -8706,7 +8647,7 @@ type PartList struct {
 
 func (x *PartList) Reset() {
 	*x = PartList{}
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8718,7 +8659,7 @@ func (x *PartList) String() string {
 func (*PartList) ProtoMessage() {}
 
 func (x *PartList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8731,7 +8672,7 @@ func (x *PartList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartList.ProtoReflect.Descriptor instead.
 func (*PartList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{67}
+	return file_ompb_om_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PartList) GetParts() []*PartInfo {
@@ -8774,7 +8715,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8786,7 +8727,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8799,7 +8740,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{68}
+	return file_ompb_om_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CompleteUpload) GetRef() *BucketRef {
@@ -8891,7 +8832,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8903,7 +8844,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8916,7 +8857,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{69}
+	return file_ompb_om_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AbortUpload) GetRef() *BucketRef {
@@ -8962,7 +8903,7 @@ type ListUploads struct {
 
 func (x *ListUploads) Reset() {
 	*x = ListUploads{}
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8974,7 +8915,7 @@ func (x *ListUploads) String() string {
 func (*ListUploads) ProtoMessage() {}
 
 func (x *ListUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8987,7 +8928,7 @@ func (x *ListUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploads.ProtoReflect.Descriptor instead.
 func (*ListUploads) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{70}
+	return file_ompb_om_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListUploads) GetRef() *BucketRef {
@@ -9052,7 +8993,7 @@ type UploadList struct {
 
 func (x *UploadList) Reset() {
 	*x = UploadList{}
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9064,7 +9005,7 @@ func (x *UploadList) String() string {
 func (*UploadList) ProtoMessage() {}
 
 func (x *UploadList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9077,7 +9018,7 @@ func (x *UploadList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadList.ProtoReflect.Descriptor instead.
 func (*UploadList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71}
+	return file_ompb_om_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *UploadList) GetUploads() []*UploadInfo {
@@ -9134,7 +9075,7 @@ type AllocateBlocks struct {
 
 func (x *AllocateBlocks) Reset() {
 	*x = AllocateBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9146,7 +9087,7 @@ func (x *AllocateBlocks) String() string {
 func (*AllocateBlocks) ProtoMessage() {}
 
 func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9159,7 +9100,7 @@ func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateBlocks.ProtoReflect.Descriptor instead.
 func (*AllocateBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{72}
+	return file_ompb_om_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AllocateBlocks) GetCount() uint32 {
@@ -9230,7 +9171,7 @@ type BlockLeases struct {
 
 func (x *BlockLeases) Reset() {
 	*x = BlockLeases{}
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9242,7 +9183,7 @@ func (x *BlockLeases) String() string {
 func (*BlockLeases) ProtoMessage() {}
 
 func (x *BlockLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9255,7 +9196,7 @@ func (x *BlockLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLeases.ProtoReflect.Descriptor instead.
 func (*BlockLeases) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73}
+	return file_ompb_om_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BlockLeases) GetLeases() []*BlockLease {
@@ -9299,7 +9240,7 @@ type BlockLease struct {
 
 func (x *BlockLease) Reset() {
 	*x = BlockLease{}
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9311,7 +9252,7 @@ func (x *BlockLease) String() string {
 func (*BlockLease) ProtoMessage() {}
 
 func (x *BlockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9324,7 +9265,7 @@ func (x *BlockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLease.ProtoReflect.Descriptor instead.
 func (*BlockLease) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{74}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *BlockLease) GetId() *commonpb.BlockID {
@@ -9375,7 +9316,7 @@ type ReportBadReplica struct {
 
 func (x *ReportBadReplica) Reset() {
 	*x = ReportBadReplica{}
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9387,7 +9328,7 @@ func (x *ReportBadReplica) String() string {
 func (*ReportBadReplica) ProtoMessage() {}
 
 func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9400,7 +9341,7 @@ func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBadReplica.ProtoReflect.Descriptor instead.
 func (*ReportBadReplica) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{75}
+	return file_ompb_om_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReportBadReplica) GetBlock() *commonpb.BlockID {
@@ -9442,7 +9383,7 @@ type KeepBlocks struct {
 
 func (x *KeepBlocks) Reset() {
 	*x = KeepBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9454,7 +9395,7 @@ func (x *KeepBlocks) String() string {
 func (*KeepBlocks) ProtoMessage() {}
 
 func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9467,7 +9408,7 @@ func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepBlocks.ProtoReflect.Descriptor instead.
 func (*KeepBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{76}
+	return file_ompb_om_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *KeepBlocks) GetBlocks() []*commonpb.BlockID {
@@ -9488,7 +9429,7 @@ type ReleaseBlocks struct {
 
 func (x *ReleaseBlocks) Reset() {
 	*x = ReleaseBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9500,7 +9441,7 @@ func (x *ReleaseBlocks) String() string {
 func (*ReleaseBlocks) ProtoMessage() {}
 
 func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9513,7 +9454,7 @@ func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBlocks.ProtoReflect.Descriptor instead.
 func (*ReleaseBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{77}
+	return file_ompb_om_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReleaseBlocks) GetBlocks() []*commonpb.Block {
@@ -9556,7 +9497,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9568,7 +9509,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9581,7 +9522,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{78}
+	return file_ompb_om_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ContainerInfo) GetId() uint64 {
@@ -9721,7 +9662,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9733,7 +9674,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9746,7 +9687,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{79}
+	return file_ompb_om_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReplicaInfo) GetNode() string {
@@ -9821,7 +9762,7 @@ type GetContainer struct {
 
 func (x *GetContainer) Reset() {
 	*x = GetContainer{}
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9833,7 +9774,7 @@ func (x *GetContainer) String() string {
 func (*GetContainer) ProtoMessage() {}
 
 func (x *GetContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9846,7 +9787,7 @@ func (x *GetContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContainer.ProtoReflect.Descriptor instead.
 func (*GetContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{80}
+	return file_ompb_om_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GetContainer) GetContainer() uint64 {
@@ -9865,7 +9806,7 @@ type CloseContainerNow struct {
 
 func (x *CloseContainerNow) Reset() {
 	*x = CloseContainerNow{}
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9877,7 +9818,7 @@ func (x *CloseContainerNow) String() string {
 func (*CloseContainerNow) ProtoMessage() {}
 
 func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9890,7 +9831,7 @@ func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainerNow.ProtoReflect.Descriptor instead.
 func (*CloseContainerNow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{81}
+	return file_ompb_om_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CloseContainerNow) GetContainer() uint64 {
@@ -9913,7 +9854,7 @@ type ListContainerBlocks struct {
 
 func (x *ListContainerBlocks) Reset() {
 	*x = ListContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9925,7 +9866,7 @@ func (x *ListContainerBlocks) String() string {
 func (*ListContainerBlocks) ProtoMessage() {}
 
 func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9938,7 +9879,7 @@ func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ListContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{82}
+	return file_ompb_om_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListContainerBlocks) GetContainer() uint64 {
@@ -9975,7 +9916,7 @@ type ContainerBlocks struct {
 
 func (x *ContainerBlocks) Reset() {
 	*x = ContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9987,7 +9928,7 @@ func (x *ContainerBlocks) String() string {
 func (*ContainerBlocks) ProtoMessage() {}
 
 func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10000,7 +9941,7 @@ func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{83}
+	return file_ompb_om_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ContainerBlocks) GetContainer() *ContainerInfo {
@@ -10043,7 +9984,7 @@ type ContainerBlock struct {
 	Local         uint64                 `protobuf:"varint,1,opt,name=local,proto3" json:"local,omitempty"`
 	Length        uint64                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
 	Crc32C        uint32                 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
-	HasCrc        bool                   `protobuf:"varint,4,opt,name=has_crc,json=hasCrc,proto3" json:"has_crc,omitempty"` // false: written by a version that did not store it
+	HasCrc        bool                   `protobuf:"varint,4,opt,name=has_crc,json=hasCrc,proto3" json:"has_crc,omitempty"` // false: om knows neither the checksum nor the length
 	Freed         bool                   `protobuf:"varint,5,opt,name=freed,proto3" json:"freed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10051,7 +9992,7 @@ type ContainerBlock struct {
 
 func (x *ContainerBlock) Reset() {
 	*x = ContainerBlock{}
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10063,7 +10004,7 @@ func (x *ContainerBlock) String() string {
 func (*ContainerBlock) ProtoMessage() {}
 
 func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10076,7 +10017,7 @@ func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlock.ProtoReflect.Descriptor instead.
 func (*ContainerBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{84}
+	return file_ompb_om_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ContainerBlock) GetLocal() uint64 {
@@ -10124,7 +10065,7 @@ type GetReplication struct {
 
 func (x *GetReplication) Reset() {
 	*x = GetReplication{}
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10136,7 +10077,7 @@ func (x *GetReplication) String() string {
 func (*GetReplication) ProtoMessage() {}
 
 func (x *GetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10149,7 +10090,7 @@ func (x *GetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReplication.ProtoReflect.Descriptor instead.
 func (*GetReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{85}
+	return file_ompb_om_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *GetReplication) GetPlan() *Plan {
@@ -10170,7 +10111,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10182,7 +10123,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10195,7 +10136,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{86}
+	return file_ompb_om_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Plan) GetNodeStates() map[string]string {
@@ -10230,7 +10171,7 @@ type PlannedStep struct {
 
 func (x *PlannedStep) Reset() {
 	*x = PlannedStep{}
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10242,7 +10183,7 @@ func (x *PlannedStep) String() string {
 func (*PlannedStep) ProtoMessage() {}
 
 func (x *PlannedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10255,7 +10196,7 @@ func (x *PlannedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedStep.ProtoReflect.Descriptor instead.
 func (*PlannedStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{87}
+	return file_ompb_om_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PlannedStep) GetWhat() string {
@@ -10344,7 +10285,7 @@ type ReplicationReport struct {
 
 func (x *ReplicationReport) Reset() {
 	*x = ReplicationReport{}
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10356,7 +10297,7 @@ func (x *ReplicationReport) String() string {
 func (*ReplicationReport) ProtoMessage() {}
 
 func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10369,7 +10310,7 @@ func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationReport.ProtoReflect.Descriptor instead.
 func (*ReplicationReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{88}
+	return file_ompb_om_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ReplicationReport) GetRunning() bool {
@@ -10489,7 +10430,7 @@ type EncodingReport struct {
 
 func (x *EncodingReport) Reset() {
 	*x = EncodingReport{}
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10501,7 +10442,7 @@ func (x *EncodingReport) String() string {
 func (*EncodingReport) ProtoMessage() {}
 
 func (x *EncodingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10514,7 +10455,7 @@ func (x *EncodingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingReport.ProtoReflect.Descriptor instead.
 func (*EncodingReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{89}
+	return file_ompb_om_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *EncodingReport) GetDefaultScheme() string {
@@ -10613,7 +10554,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10625,7 +10566,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10638,7 +10579,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{90}
+	return file_ompb_om_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -10676,7 +10617,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10688,7 +10629,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10701,7 +10642,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{91}
+	return file_ompb_om_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -10735,7 +10676,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10747,7 +10688,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10760,7 +10701,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{92}
+	return file_ompb_om_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -10795,7 +10736,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10807,7 +10748,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10820,7 +10761,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{93}
+	return file_ompb_om_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -10895,7 +10836,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10907,7 +10848,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10920,7 +10861,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{94}
+	return file_ompb_om_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -10945,7 +10886,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10957,7 +10898,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10970,7 +10911,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95}
+	return file_ompb_om_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -11032,7 +10973,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11044,7 +10985,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11057,7 +10998,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -11084,7 +11025,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11096,7 +11037,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11109,7 +11050,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -11136,7 +11077,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11148,7 +11089,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11161,7 +11102,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -11202,7 +11143,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11214,7 +11155,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11227,7 +11168,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -11335,7 +11276,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11347,7 +11288,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11360,7 +11301,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -11413,7 +11354,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11425,7 +11366,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11438,7 +11379,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 type NodeList struct {
@@ -11450,7 +11391,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11462,7 +11403,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11475,7 +11416,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -11494,7 +11435,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11506,7 +11447,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11519,7 +11460,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 type ClusterStatus struct {
@@ -11549,7 +11490,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11561,7 +11502,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11574,7 +11515,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ClusterStatus) GetProblems() []*Problem {
@@ -11720,7 +11661,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11732,7 +11673,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11745,7 +11686,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -11816,7 +11757,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11828,7 +11769,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11841,7 +11782,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -11875,7 +11816,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11887,7 +11828,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11900,7 +11841,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -11930,7 +11871,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11942,7 +11883,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11955,7 +11896,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -12006,7 +11947,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12018,7 +11959,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12031,7 +11972,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -12058,7 +11999,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12070,7 +12011,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12083,7 +12024,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 type GroupInfo struct {
@@ -12117,7 +12058,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12129,7 +12070,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12142,7 +12083,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -12305,7 +12246,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12317,7 +12258,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12330,7 +12271,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -12377,7 +12318,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12389,7 +12330,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12402,7 +12343,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -12453,7 +12394,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12465,7 +12406,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12478,7 +12419,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -12517,7 +12458,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12529,7 +12470,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12542,7 +12483,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 type RoleList struct {
@@ -12558,7 +12499,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12511,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12524,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -12635,7 +12576,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12647,7 +12588,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12660,7 +12601,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Role) GetId() string {
@@ -12732,7 +12673,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12744,7 +12685,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12757,7 +12698,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GetBackup) GetId() string {
@@ -12842,7 +12783,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12854,7 +12795,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12867,7 +12808,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *BackupPart) GetId() string {
@@ -12912,7 +12853,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12924,7 +12865,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12937,7 +12878,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -12957,7 +12898,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12969,7 +12910,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12982,7 +12923,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -13002,7 +12943,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13014,7 +12955,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13027,7 +12968,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -13055,7 +12996,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13067,7 +13008,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13080,7 +13021,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -13114,7 +13055,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13126,7 +13067,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13139,7 +13080,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -13167,7 +13108,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13179,7 +13120,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13192,7 +13133,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -13215,7 +13156,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13227,7 +13168,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13240,7 +13181,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -13288,7 +13229,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13300,7 +13241,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13313,7 +13254,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -13339,7 +13280,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13351,7 +13292,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13364,7 +13305,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -13387,7 +13328,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13399,7 +13340,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13412,7 +13353,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -13450,7 +13391,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13462,7 +13403,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13475,7 +13416,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -13518,7 +13459,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13530,7 +13471,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13543,7 +13484,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -13577,7 +13518,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13589,7 +13530,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13602,7 +13543,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -13622,7 +13563,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13634,7 +13575,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13647,7 +13588,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -13667,7 +13608,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13679,7 +13620,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13692,7 +13633,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -13712,7 +13653,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13724,7 +13665,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13737,7 +13678,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -13759,7 +13700,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13771,7 +13712,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13784,7 +13725,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -13829,7 +13770,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13841,7 +13782,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13854,7 +13795,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -13901,7 +13842,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13913,7 +13854,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13926,7 +13867,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -13945,7 +13886,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13957,7 +13898,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13970,7 +13911,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -13990,7 +13931,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14002,7 +13943,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14015,7 +13956,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -14042,7 +13983,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14054,7 +13995,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14067,7 +14008,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -14096,7 +14037,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14108,7 +14049,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14121,7 +14062,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14210,7 +14151,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14222,7 +14163,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14235,7 +14176,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetUser) GetName() string {
@@ -14296,7 +14237,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14308,7 +14249,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14321,7 +14262,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14343,7 +14284,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14355,7 +14296,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14368,7 +14309,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *FindUser) GetName() string {
@@ -14403,7 +14344,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14415,7 +14356,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14428,7 +14369,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14462,7 +14403,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14474,7 +14415,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14487,7 +14428,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -14517,7 +14458,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14529,7 +14470,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14542,7 +14483,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *GetSecret) GetName() string {
@@ -14595,7 +14536,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14607,7 +14548,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14620,7 +14561,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -14664,7 +14605,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14676,7 +14617,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14689,7 +14630,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *AccessKey) GetId() string {
@@ -14739,7 +14680,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14751,7 +14692,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14764,7 +14705,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -14793,7 +14734,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14805,7 +14746,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14818,7 +14759,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -14851,7 +14792,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14863,7 +14804,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14876,7 +14817,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -14933,7 +14874,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14945,7 +14886,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14958,7 +14899,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -14992,7 +14933,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15004,7 +14945,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15017,7 +14958,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -15063,7 +15004,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15075,7 +15016,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15088,7 +15029,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -15239,7 +15180,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15251,7 +15192,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15264,7 +15205,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -15321,7 +15262,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15333,7 +15274,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15346,7 +15287,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15372,7 +15313,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15384,7 +15325,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15397,7 +15338,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15425,7 +15366,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15437,7 +15378,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15450,7 +15391,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -15527,7 +15468,7 @@ type HistoryInfo struct {
 	DeletedNs int64  `protobuf:"varint,9,opt,name=deleted_ns,json=deletedNs,proto3" json:"deleted_ns,omitempty"`
 	DeletedBy string `protobuf:"bytes,10,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`
 	// The At.index before the deletions that emptied the bucket, and the time of the first. These are
-	// the last deletions without a pause of more than a minute or, with versioning, an overwrite.
+	// the last deletions without a pause of more than a minute.
 	EmptiedIndex  uint64 `protobuf:"varint,11,opt,name=emptied_index,json=emptiedIndex,proto3" json:"emptied_index,omitempty"`
 	EmptiedNs     int64  `protobuf:"varint,12,opt,name=emptied_ns,json=emptiedNs,proto3" json:"emptied_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -15536,7 +15477,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15548,7 +15489,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15561,7 +15502,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -15670,7 +15611,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15682,7 +15623,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15695,7 +15636,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -15745,7 +15686,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15757,7 +15698,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15770,7 +15711,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -15813,7 +15754,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15825,7 +15766,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15838,7 +15779,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Accident) GetUser() string {
@@ -15917,9 +15858,8 @@ type PlanUndo struct {
 	ExpectedOwner string                 `protobuf:"bytes,2,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
 	At            *At                    `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
 	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Only keys that this user (Request.actor) was the last to delete or overwrite. They get back the
-	// version that the user found, even if another user wrote it after `at`. With `exact`, also
-	// keys to which the user has appended. "": all users.
+	// Only keys that this user (Request.actor) was the last to change. They return to the state that
+	// the user found, even if another user made it after `at`. "": all users.
 	By               string `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
 	After            []byte `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                                  // UndoPlan.next of the previous page
 	Limit            uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`                                                 // 0: 1000, the maximum
@@ -15927,7 +15867,8 @@ type PlanUndo struct {
 	Until            *At    `protobuf:"bytes,470,opt,name=until,proto3" json:"until,omitempty"`                                                // only keys whose first change after `at` is part of this state; unset: all
 	ShortLived       bool   `protobuf:"varint,471,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`                   // also bring back lock files and temporary keys
 	// Make the keys equal to those of the state: also delete those that were created since, and cut off
-	// appends. If the state is incomplete, no key is deleted.
+	// appends. If versions of the state were evicted or purged, only the uploads of `by` are deleted.
+	// A state that has left the undo window is HISTORY_EXPIRED.
 	Exact bool `protobuf:"varint,472,opt,name=exact,proto3" json:"exact,omitempty"`
 	// Take the versions from the deleted bucket with this id, which must have the same owner. Only missing
 	// keys get one: with HistoryInfo.emptied_index as `at`, the last that they had.
@@ -15938,7 +15879,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15950,7 +15891,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15963,7 +15904,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -16064,7 +16005,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16076,7 +16017,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16089,7 +16030,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -16145,7 +16086,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16157,7 +16098,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16170,7 +16111,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -16202,7 +16143,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16214,7 +16155,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16227,7 +16168,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -16296,7 +16237,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16308,7 +16249,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16321,7 +16262,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16396,7 +16337,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16408,7 +16349,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16421,7 +16362,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -16460,14 +16401,14 @@ type RestoreResults struct {
 	// UNAVAILABLE: too much work for one entry of the log; send this key and the following ones again.
 	Errors        []*commonpb.Error `protobuf:"bytes,1,rep,name=errors,proto3" json:"errors,omitempty"`
 	BeforeIndex   uint64            `protobuf:"varint,2,opt,name=before_index,json=beforeIndex,proto3" json:"before_index,omitempty"` // the At.index before this request: an undo to it undoes this one
-	Actor         string            `protobuf:"bytes,470,opt,name=actor,proto3" json:"actor,omitempty"`                               // whom the history names for these changes; from feature level 4 on
+	Actor         string            `protobuf:"bytes,470,opt,name=actor,proto3" json:"actor,omitempty"`                               // whom the history names for these changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16479,7 +16420,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16492,7 +16433,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -16534,7 +16475,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16546,7 +16487,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16559,7 +16500,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -16621,7 +16562,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16633,7 +16574,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16646,7 +16587,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -16721,7 +16662,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16733,7 +16674,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16746,7 +16687,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -16798,7 +16739,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16810,7 +16751,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16823,7 +16764,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -16857,7 +16798,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16869,7 +16810,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16882,7 +16823,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -16934,7 +16875,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16946,7 +16887,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16959,7 +16900,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -17003,7 +16944,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17015,7 +16956,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17028,7 +16969,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -17072,7 +17013,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17084,7 +17025,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17097,7 +17038,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -17142,7 +17083,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17154,7 +17095,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17167,7 +17108,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -17207,7 +17148,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17219,7 +17160,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17232,7 +17173,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -17260,7 +17201,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17272,7 +17213,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17285,7 +17226,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17371,7 +17312,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17383,7 +17324,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17396,7 +17337,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -17430,7 +17371,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17442,7 +17383,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17455,7 +17396,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -17517,7 +17458,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17529,7 +17470,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17542,7 +17483,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -17570,7 +17511,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17582,7 +17523,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17595,7 +17536,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -17631,7 +17572,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17643,7 +17584,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17656,7 +17597,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -17712,7 +17653,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17724,7 +17665,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17737,7 +17678,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -17767,7 +17708,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17779,7 +17720,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17792,7 +17733,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -17835,14 +17776,13 @@ func (x *Fork) GetFilter() *ForkFilter {
 type ConfigureHistory struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	DefaultWindowNs int64                  `protobuf:"varint,1,opt,name=default_window_ns,json=defaultWindowNs,proto3" json:"default_window_ns,omitempty"`
-	Paused          bool                   `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17854,7 +17794,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17867,7 +17807,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -17875,13 +17815,6 @@ func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
 		return x.DefaultWindowNs
 	}
 	return 0
-}
-
-func (x *ConfigureHistory) GetPaused() bool {
-	if x != nil {
-		return x.Paused
-	}
-	return false
 }
 
 // ExpireHistory drops a page of the oldest past versions of a bucket that no snapshot shows.
@@ -17903,7 +17836,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17915,7 +17848,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17928,7 +17861,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -17997,7 +17930,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18009,7 +17942,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18022,7 +17955,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -18043,7 +17976,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18055,7 +17988,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18068,7 +18001,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -18089,7 +18022,6 @@ func (x *CopyFork) GetLimit() uint32 {
 type ClusterHistory struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	DefaultWindowNs int64                  `protobuf:"varint,1,opt,name=default_window_ns,json=defaultWindowNs,proto3" json:"default_window_ns,omitempty"`
-	Paused          bool                   `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`                     // only what snapshots show is kept; older oms set it while their disk was full
 	OldestNs        int64                  `protobuf:"varint,3,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // there are no moments before this time
 	// The last moment: a second with changes, and the raft index of the first of them.
 	LastSecond    int64  `protobuf:"varint,4,opt,name=last_second,json=lastSecond,proto3" json:"last_second,omitempty"`
@@ -18100,7 +18032,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18112,7 +18044,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18125,7 +18057,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -18133,13 +18065,6 @@ func (x *ClusterHistory) GetDefaultWindowNs() int64 {
 		return x.DefaultWindowNs
 	}
 	return 0
-}
-
-func (x *ClusterHistory) GetPaused() bool {
-	if x != nil {
-		return x.Paused
-	}
-	return false
 }
 
 func (x *ClusterHistory) GetOldestNs() int64 {
@@ -18180,7 +18105,7 @@ type BucketHistory struct {
 	SweptTo        []byte      `protobuf:"bytes,11,opt,name=swept_to,json=sweptTo,proto3" json:"swept_to,omitempty"`                 // the name of a removal; the earlier ones are left because they are pinned
 	EmptiedIndex   uint64      `protobuf:"varint,12,opt,name=emptied_index,json=emptiedIndex,proto3" json:"emptied_index,omitempty"` // as in HistoryInfo
 	EmptiedNs      int64       `protobuf:"varint,13,opt,name=emptied_ns,json=emptiedNs,proto3" json:"emptied_ns,omitempty"`
-	LastDeletionNs int64       `protobuf:"varint,14,opt,name=last_deletion_ns,json=lastDeletionNs,proto3" json:"last_deletion_ns,omitempty"` // 0 after an undelete, or an overwrite with versioning
+	LastDeletionNs int64       `protobuf:"varint,14,opt,name=last_deletion_ns,json=lastDeletionNs,proto3" json:"last_deletion_ns,omitempty"` // 0 after an undelete
 	ForkedFrom     string      `protobuf:"bytes,15,opt,name=forked_from,json=forkedFrom,proto3" json:"forked_from,omitempty"`
 	ExpiresNs      int64       `protobuf:"varint,470,opt,name=expires_ns,json=expiresNs,proto3" json:"expires_ns,omitempty"` // as in HistoryInfo
 	Copying        bool        `protobuf:"varint,16,opt,name=copying,proto3" json:"copying,omitempty"`                       // BucketInfo.fork is set
@@ -18199,7 +18124,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18211,7 +18136,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18224,7 +18149,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -18408,22 +18333,22 @@ type Removal struct {
 	Key          string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	TimeNs       int64                  `protobuf:"varint,2,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
 	User         string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
-	CurrentSince uint64                 `protobuf:"varint,4,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"` // as in KeyInfo, never 0; the index of the removal if it was not current
+	CurrentSince uint64                 `protobuf:"varint,4,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"` // as in KeyInfo; the index of the removal if it was not current
 	Erased       bool                   `protobuf:"varint,5,opt,name=erased,proto3" json:"erased,omitempty"`                                 // a bucket with versioning lost the version; false: it only became noncurrent
 	Retagged     bool                   `protobuf:"varint,420,opt,name=retagged,proto3" json:"retagged,omitempty"`                           // the object stayed, and only its tags changed; a snapshot keeps the old ones
-	// For the list of accidents, from feature level 4 on:
-	Size        uint64 `protobuf:"varint,470,opt,name=size,proto3" json:"size,omitempty"`
-	Overwritten bool   `protobuf:"varint,471,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
-	Unlisted    bool   `protobuf:"varint,472,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // a delete marker, or what an administrator has undone
-	// From feature level 7 on: the first generation of a version that was current, if that is before current_since.
-	Created       uint64 `protobuf:"varint,473,opt,name=created,proto3" json:"created,omitempty"`
+	ByUndo       bool                   `protobuf:"varint,474,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`
+	// For the list of accidents:
+	Size          uint64 `protobuf:"varint,470,opt,name=size,proto3" json:"size,omitempty"`
+	Overwritten   bool   `protobuf:"varint,471,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
+	Unlisted      bool   `protobuf:"varint,472,opt,name=unlisted,proto3" json:"unlisted,omitempty"`                       // a delete marker, or what an administrator has undone
+	AddedIndex    uint64 `protobuf:"varint,473,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"` // as in KeyInfo
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18435,7 +18360,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18448,7 +18373,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *Removal) GetKey() string {
@@ -18493,6 +18418,13 @@ func (x *Removal) GetRetagged() bool {
 	return false
 }
 
+func (x *Removal) GetByUndo() bool {
+	if x != nil {
+		return x.ByUndo
+	}
+	return false
+}
+
 func (x *Removal) GetSize() uint64 {
 	if x != nil {
 		return x.Size
@@ -18514,9 +18446,9 @@ func (x *Removal) GetUnlisted() bool {
 	return false
 }
 
-func (x *Removal) GetCreated() uint64 {
+func (x *Removal) GetAddedIndex() uint64 {
 	if x != nil {
-		return x.Created
+		return x.AddedIndex
 	}
 	return 0
 }
@@ -18526,7 +18458,6 @@ type BeforeAppend struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // of the append
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	Ordinal       uint32                 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	ModifiedNs    int64                  `protobuf:"varint,4,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
 	Etag          string                 `protobuf:"bytes,5,opt,name=etag,proto3" json:"etag,omitempty"`
 	Single        bool                   `protobuf:"varint,6,opt,name=single,proto3" json:"single,omitempty"` // it had no parts
@@ -18537,7 +18468,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18549,7 +18480,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18562,7 +18493,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -18575,13 +18506,6 @@ func (x *BeforeAppend) GetIndex() uint64 {
 func (x *BeforeAppend) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
-	}
-	return 0
-}
-
-func (x *BeforeAppend) GetOrdinal() uint32 {
-	if x != nil {
-		return x.Ordinal
 	}
 	return 0
 }
@@ -18624,7 +18548,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18636,7 +18560,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18649,7 +18573,7 @@ func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTargets_Rules.ProtoReflect.Descriptor instead.
 func (*ChangeTargets_Rules) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{27, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *ChangeTargets_Rules) GetDocument() []byte {
@@ -18701,7 +18625,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\x96<\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xd4;\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18816,9 +18740,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10fence_containers\x18[ \x01(\v2\x19.ozone.om.FenceContainersB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0ffenceContainers\x12R\n" +
 	"\x11forget_containers\x18\x88\x04 \x01(\v2\x1a.ozone.om.ForgetContainersB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10forgetContainers\x12X\n" +
 	"\x14set_container_shards\x18] \x01(\v2\x1c.ozone.om.SetContainerShardsB\x06\x82\xb5\x18\x02\b\x03H\x00R\x12setContainerShards\x12F\n" +
-	"\x0eset_token_keys\x18\\ \x01(\v2\x16.ozone.om.SetTokenKeysB\x06\x82\xb5\x18\x02\b\x03H\x00R\fsetTokenKeys\x12@\n" +
-	"\vcount_usage\x18\xb8\x01 \x01(\v2\x14.ozone.om.CountUsageB\x06\x82\xb5\x18\x02\b\x03H\x00R\n" +
-	"countUsage\x12:\n" +
+	"\x0eset_token_keys\x18\\ \x01(\v2\x16.ozone.om.SetTokenKeysB\x06\x82\xb5\x18\x02\b\x03H\x00R\fsetTokenKeys\x12:\n" +
 	"\tset_quota\x18\xb9\x01 \x01(\v2\x12.ozone.om.SetQuotaB\x06\x82\xb5\x18\x02\b\x02H\x00R\bsetQuota\x12:\n" +
 	"\tget_usage\x18\xba\x01 \x01(\v2\x12.ozone.om.GetUsageB\x06\x82\xb5\x18\x02\b\x01H\x00R\bgetUsage\x12N\n" +
 	"\x0fadopt_datanodes\x18\xe8\x02 \x01(\v2\x18.ozone.om.AdoptDatanodesB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0eadoptDatanodes\x12?\n" +
@@ -19004,21 +18926,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04fork\x18\xdd\x01 \x01(\v2\x0e.ozone.om.ForkR\x04fork\x1a<\n" +
 	"\x0eDocumentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xbc\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"}\n" +
 	"\x05Usage\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x1f\n" +
 	"\vquota_bytes\x18\x03 \x01(\x04R\n" +
 	"quotaBytes\x12#\n" +
-	"\rquota_objects\x18\x04 \x01(\x04R\fquotaObjects\x12\x1e\n" +
-	"\n" +
-	"incomplete\x18\x05 \x01(\bR\n" +
-	"incomplete\x12\x1d\n" +
-	"\n" +
-	"counted_to\x18\x06 \x01(\fR\tcountedTo\"\"\n" +
-	"\n" +
-	"CountUsage\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\rR\x05limit\"t\n" +
+	"\rquota_objects\x18\x04 \x01(\x04R\fquotaObjects\"t\n" +
 	"\n" +
 	"UsageScope\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x13.ozone.om.BucketRefH\x00R\x06bucket\x12\x18\n" +
@@ -19183,7 +19097,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\x9b\a\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xa2\b\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19198,14 +19112,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06blocks\x18\t \x03(\v2\x13.ozone.common.BlockR\x06blocks\x12$\n" +
 	"\x05parts\x18\n" +
 	" \x03(\v2\x0e.ozone.om.PartR\x05parts\x12 \n" +
-	"\vreplication\x18\v \x01(\tR\vreplication\x12\x1e\n" +
-	"\n" +
-	"generation\x18\f \x01(\x04R\n" +
-	"generation\x12\x1d\n" +
+	"\vreplication\x18\v \x01(\tR\vreplication\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\r \x01(\tR\tversionId\x12#\n" +
-	"\rdelete_marker\x18\x0e \x01(\bR\fdeleteMarker\x12\x18\n" +
-	"\aordinal\x18\x0f \x01(\rR\aordinal\x12\x16\n" +
+	"\rdelete_marker\x18\x0e \x01(\bR\fdeleteMarker\x12\x16\n" +
 	"\x06latest\x18\x10 \x01(\bR\x06latest\x12\x1f\n" +
 	"\x03acl\x18\x11 \x01(\v2\r.ozone.om.ACLR\x03acl\x121\n" +
 	"\tretention\x18\x12 \x01(\v2\x13.ozone.om.RetentionR\tretention\x12\x1d\n" +
@@ -19219,10 +19129,21 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"replicated\x18\xda\x04 \x01(\bR\n" +
 	"replicated\x12+\n" +
-	"\aappends\x18\x17 \x01(\v2\x11.ozone.om.AppendsR\aappends\x12$\n" +
-	"\rcurrent_since\x18\xdc\x01 \x01(\x04R\fcurrentSince\x12$\n" +
-	"\rwritten_index\x18\xd6\x03 \x01(\x04R\fwrittenIndex\x12\x17\n" +
-	"\x06writer\x18\xdd\x01 \x01(\tR\x06writer\"P\n" +
+	"\aappends\x18\x17 \x01(\v2\x11.ozone.om.AppendsR\aappends\x12\x16\n" +
+	"\x06serial\x18\x0f \x01(\x04R\x06serial\x12\x19\n" +
+	"\border_ns\x18\x18 \x01(\x10R\aorderNs\x12\x16\n" +
+	"\x06origin\x18\x19 \x01(\x04R\x06origin\x12#\n" +
+	"\rwritten_index\x18\x1a \x01(\x04R\fwrittenIndex\x12\x1d\n" +
+	"\n" +
+	"written_ns\x18\x1b \x01(\x10R\twrittenNs\x12\x1f\n" +
+	"\vadded_index\x18\x1c \x01(\x04R\n" +
+	"addedIndex\x12\x1e\n" +
+	"\n" +
+	"generation\x18\f \x01(\x04R\n" +
+	"generation\x12#\n" +
+	"\rcurrent_since\x18\x1d \x01(\x04R\fcurrentSince\x12\x16\n" +
+	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
+	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\"P\n" +
 	"\aAppends\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\rR\x05parts\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1b\n" +
@@ -19289,21 +19210,20 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\x04 \x01(\tR\tversionId\x12\x14\n" +
 	"\x05brief\x18\x05 \x01(\bR\x05brief\x12\x1d\n" +
-	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\x83\x03\n" +
+	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\xe7\x02\n" +
 	"\tKeyResult\x12#\n" +
 	"\x03key\x18\x01 \x01(\v2\x11.ozone.om.KeyInfoR\x03key\x12,\n" +
 	"\x06bucket\x18\x02 \x01(\v2\x14.ozone.om.BucketInfoR\x06bucket\x12@\n" +
 	"\tlocations\x18\x03 \x03(\v2\".ozone.om.KeyResult.LocationsEntryR\tlocations\x12*\n" +
 	"\x11source_version_id\x18\x04 \x01(\tR\x0fsourceVersionId\x12\x17\n" +
 	"\akept_ns\x18\x05 \x01(\x03R\x06keptNs\x12.\n" +
-	"\x12replication_status\x18\xc8\x01 \x01(\tR\x11replicationStatus\x12\x1a\n" +
-	"\bat_index\x18\xdc\x01 \x01(\x04R\aatIndex\x1aP\n" +
+	"\x12replication_status\x18\xc8\x01 \x01(\tR\x11replicationStatus\x1aP\n" +
 	"\x0eLocationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12(\n" +
-	"\x05value\x18\x02 \x01(\v2\x12.ozone.om.ReplicasR\x05value:\x028\x01\"n\n" +
+	"\x05value\x18\x02 \x01(\v2\x12.ozone.om.ReplicasR\x05value:\x028\x01\"h\n" +
 	"\bReplicas\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.common.NodeR\x05nodes\x122\n" +
-	"\bencoding\x18\x03 \x01(\v2\x16.ozone.common.EncodingR\bencodingJ\x04\b\x02\x10\x03\"\xf5\x01\n" +
+	"\bencoding\x18\x03 \x01(\v2\x16.ozone.common.EncodingR\bencoding\"\xf5\x01\n" +
 	"\bListKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
@@ -19312,13 +19232,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12%\n" +
 	"\x0eexpected_owner\x18\x06 \x01(\tR\rexpectedOwner\x12\x1a\n" +
 	"\bmetadata\x18\a \x01(\bR\bmetadata\x12\x1d\n" +
-	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\xa7\x01\n" +
+	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\x8b\x01\n" +
 	"\aKeyList\x12%\n" +
 	"\x04keys\x18\x01 \x03(\v2\x11.ozone.om.KeyInfoR\x04keys\x12'\n" +
 	"\x0fcommon_prefixes\x18\x02 \x03(\tR\x0ecommonPrefixes\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\x12\x1a\n" +
-	"\bat_index\x18\xdc\x01 \x01(\x04R\aatIndex\"\x86\x02\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\"\x86\x02\n" +
 	"\fListVersions\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
@@ -19339,7 +19258,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12)\n" +
 	"\x04keys\x18\x02 \x03(\v2\x15.ozone.om.KeyToDeleteR\x04keys\x12%\n" +
 	"\x0eexpected_owner\x18\x03 \x01(\tR\rexpectedOwner\x12\x1c\n" +
-	"\tlifecycle\x18\x04 \x01(\bR\tlifecycle\"\x84\x03\n" +
+	"\tlifecycle\x18\x04 \x01(\bR\tlifecycle\"\xed\x02\n" +
 	"\vKeyToDelete\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
 	"\tcondition\x18\x02 \x01(\v2\x13.ozone.om.ConditionR\tcondition\x12\x1d\n" +
@@ -19347,8 +19266,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x04 \x01(\tR\tversionId\x12+\n" +
-	"\x11bypass_governance\x18\x05 \x01(\bR\x10bypassGovernance\x122\n" +
-	"\x15if_generation_ordinal\x18\x06 \x01(\x04R\x13ifGenerationOrdinal\x12(\n" +
+	"\x11bypass_governance\x18\x05 \x01(\bR\x10bypassGovernance\x12\x1b\n" +
+	"\tif_serial\x18\x06 \x01(\x04R\bifSerial\x12(\n" +
 	"\x10only_lone_marker\x18\a \x01(\bR\x0eonlyLoneMarker\x12'\n" +
 	"\x0fonly_noncurrent\x18\b \x01(\bR\x0eonlyNoncurrent\x12 \n" +
 	"\vmodified_ns\x18\xaa\x01 \x01(\x03R\n" +
@@ -19448,10 +19367,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10gateway_checksum\x18\xa0\x01 \x01(\tR\x0fgatewayChecksum\x12\x1e\n" +
 	"\n" +
 	"version_id\x18\xaa\x01 \x01(\tR\tversionId\x12\x1d\n" +
-	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\xf8\x05\n" +
+	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\xde\x05\n" +
 	"\n" +
-	"UploadInfo\x12\x18\n" +
-	"\acounted\x182 \x01(\bR\acounted\x12\x1b\n" +
+	"UploadInfo\x12\x1b\n" +
 	"\tupload_id\x18\x01 \x01(\tR\buploadId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12!\n" +
 	"\finitiated_ns\x18\x03 \x01(\x03R\vinitiatedNs\x12\x14\n" +
@@ -19557,13 +19475,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\"\n" +
 	"\ffixed_scheme\x18\xc9\x01 \x01(\bR\vfixedScheme\x12/\n" +
 	"\x13excludes_full_nodes\x18\xd4\x02 \x01(\bR\x11excludesFullNodes\x12\x15\n" +
-	"\x05small\x18\xca\x01 \x01(\bR\x05small\"\xa1\x01\n" +
+	"\x05small\x18\xca\x01 \x01(\bR\x05small\"\x9b\x01\n" +
 	"\vBlockLeases\x12,\n" +
 	"\x06leases\x18\x01 \x03(\v2\x14.ozone.om.BlockLeaseR\x06leases\x12\x1d\n" +
 	"\n" +
 	"block_size\x18\x02 \x01(\x04R\tblockSize\x12\x19\n" +
 	"\bvalid_ns\x18\x04 \x01(\x03R\avalidNs\x12$\n" +
-	"\x0etoken_valid_ns\x18\x05 \x01(\x03R\ftokenValidNsJ\x04\b\x03\x10\x04\"\xd0\x01\n" +
+	"\x0etoken_valid_ns\x18\x05 \x01(\x03R\ftokenValidNs\"\xd0\x01\n" +
 	"\n" +
 	"BlockLease\x12%\n" +
 	"\x02id\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x02id\x12.\n" +
@@ -19602,7 +19520,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc9\x01 \x01(\tR\x06scheme\x12\"\n" +
 	"\ffixed_scheme\x18\xca\x01 \x01(\bR\vfixedScheme\x12$\n" +
 	"\rwanted_scheme\x18\xcb\x01 \x01(\tR\fwantedScheme\x12\x1c\n" +
-	"\twaits_for\x18\xcc\x01 \x01(\tR\bwaitsFor\"\xae\x02\n" +
+	"\twaits_for\x18\xcc\x01 \x01(\tR\bwaitsFor\"\xa6\x02\n" +
 	"\vReplicaInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x124\n" +
@@ -19616,7 +19534,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"node_state\x18\b \x01(\tR\tnodeState\x12\x1a\n" +
 	"\x05shard\x18\xc8\x01 \x01(\rH\x00R\x05shard\x88\x01\x01B\b\n" +
-	"\x06_shardJ\x06\b\xc9\x01\x10\xca\x01\",\n" +
+	"\x06_shard\",\n" +
 	"\fGetContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\"1\n" +
 	"\x11CloseContainerNow\x12\x1c\n" +
@@ -19657,7 +19575,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\x15\n" +
 	"\x05nodes\x18\xc9\x01 \x03(\tR\x05nodes\x12\x1a\n" +
 	"\x05shard\x18\xca\x01 \x01(\rH\x00R\x05shard\x88\x01\x01B\b\n" +
-	"\x06_shard\"\x9a\x06\n" +
+	"\x06_shard\"\x94\x06\n" +
 	"\x11ReplicationReport\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12!\n" +
 	"\fleader_ready\x18\x02 \x01(\bR\vleaderReady\x12C\n" +
@@ -19682,7 +19600,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aO\n" +
 	"\fSamplesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
-	"\x05value\x18\x02 \x01(\v2\x13.ozone.om.SampleIDsR\x05value:\x028\x01J\x04\b\f\x10\r\"\xb0\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x13.ozone.om.SampleIDsR\x05value:\x028\x01\"\xb0\x05\n" +
 	"\x0eEncodingReport\x12%\n" +
 	"\x0edefault_scheme\x18\x01 \x01(\tR\rdefaultScheme\x12\x1f\n" +
 	"\vauto_scheme\x18\x02 \x01(\tR\n" +
@@ -19849,7 +19767,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
 	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\"\n" +
 	"\n" +
-	"\bGetGroup\"\xef\x04\n" +
+	"\bGetGroup\"\xdf\x04\n" +
 	"\tGroupInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -19874,7 +19792,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\aprocess\x18\xb4\x01 \x01(\x04R\aprocess\x12$\n" +
 	"\rfeature_level\x18\xbe\x01 \x01(\rR\ffeatureLevel\x12\x18\n" +
 	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12%\n" +
-	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sumsJ\x06\b\x83\x01\x10\x84\x01J\x06\b\x84\x01\x10\x85\x01\"Z\n" +
+	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sums\"Z\n" +
 	"\x06RowSum\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -20352,10 +20270,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\fsource_index\x18\x02 \x01(\x04R\vsourceIndex\x12#\n" +
 	"\rcreated_index\x18\x03 \x01(\x04R\fcreatedIndex\x12\x1b\n" +
 	"\tcopied_to\x18\x04 \x01(\tR\bcopiedTo\x12-\n" +
-	"\x06filter\x18\xd6\x03 \x01(\v2\x14.ozone.om.ForkFilterR\x06filter\"V\n" +
+	"\x06filter\x18\xd6\x03 \x01(\v2\x14.ozone.om.ForkFilterR\x06filter\">\n" +
 	"\x10ConfigureHistory\x12*\n" +
-	"\x11default_window_ns\x18\x01 \x01(\x03R\x0fdefaultWindowNs\x12\x16\n" +
-	"\x06paused\x18\x02 \x01(\bR\x06paused\"\x81\x02\n" +
+	"\x11default_window_ns\x18\x01 \x01(\x03R\x0fdefaultWindowNs\"\x81\x02\n" +
 	"\rExpireHistory\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x19\n" +
 	"\bto_index\x18\x02 \x01(\x04R\atoIndex\x12\x1f\n" +
@@ -20371,10 +20288,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tbefore_ns\x18\x01 \x01(\x03R\bbeforeNs\"G\n" +
 	"\bCopyFork\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"\xb1\x01\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x99\x01\n" +
 	"\x0eClusterHistory\x12*\n" +
-	"\x11default_window_ns\x18\x01 \x01(\x03R\x0fdefaultWindowNs\x12\x16\n" +
-	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x1b\n" +
+	"\x11default_window_ns\x18\x01 \x01(\x03R\x0fdefaultWindowNs\x12\x1b\n" +
 	"\toldest_ns\x18\x03 \x01(\x03R\boldestNs\x12\x1f\n" +
 	"\vlast_second\x18\x04 \x01(\x03R\n" +
 	"lastSecond\x12\x1d\n" +
@@ -20414,24 +20330,25 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x12expiring_snapshots\x18\xa5\x03 \x01(\rR\x11expiringSnapshots\x12\"\n" +
 	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndexB\f\n" +
 	"\n" +
-	"_window_ns\"\x92\x02\n" +
+	"_window_ns\"\xb3\x02\n" +
 	"\aRemoval\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12#\n" +
 	"\rcurrent_since\x18\x04 \x01(\x04R\fcurrentSince\x12\x16\n" +
 	"\x06erased\x18\x05 \x01(\bR\x06erased\x12\x1b\n" +
-	"\bretagged\x18\xa4\x03 \x01(\bR\bretagged\x12\x13\n" +
+	"\bretagged\x18\xa4\x03 \x01(\bR\bretagged\x12\x18\n" +
+	"\aby_undo\x18\xda\x03 \x01(\bR\x06byUndo\x12\x13\n" +
 	"\x04size\x18\xd6\x03 \x01(\x04R\x04size\x12!\n" +
 	"\voverwritten\x18\xd7\x03 \x01(\bR\voverwritten\x12\x1b\n" +
-	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\x12\x19\n" +
-	"\acreated\x18\xd9\x03 \x01(\x04R\acreated\"\xbf\x01\n" +
+	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\x12 \n" +
+	"\vadded_index\x18\xd9\x03 \x01(\x04R\n" +
+	"addedIndex\"\xa5\x01\n" +
 	"\fBeforeAppend\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\x12\x18\n" +
-	"\aordinal\x18\x03 \x01(\rR\aordinal\x12\x1f\n" +
+	"generation\x12\x1f\n" +
 	"\vmodified_ns\x18\x04 \x01(\x03R\n" +
 	"modifiedNs\x12\x12\n" +
 	"\x04etag\x18\x05 \x01(\tR\x04etag\x12\x16\n" +
@@ -20453,7 +20370,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 213)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -20476,223 +20393,222 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ListBuckets)(nil),               // 18: ozone.om.ListBuckets
 	(*BucketInfo)(nil),                // 19: ozone.om.BucketInfo
 	(*Usage)(nil),                     // 20: ozone.om.Usage
-	(*CountUsage)(nil),                // 21: ozone.om.CountUsage
-	(*UsageScope)(nil),                // 22: ozone.om.UsageScope
-	(*GetUsage)(nil),                  // 23: ozone.om.GetUsage
-	(*SetQuota)(nil),                  // 24: ozone.om.SetQuota
-	(*ObjectLock)(nil),                // 25: ozone.om.ObjectLock
-	(*PublicAccessBlock)(nil),         // 26: ozone.om.PublicAccessBlock
-	(*DefaultEncryption)(nil),         // 27: ozone.om.DefaultEncryption
-	(*ACL)(nil),                       // 28: ozone.om.ACL
-	(*Grant)(nil),                     // 29: ozone.om.Grant
-	(*SetBucket)(nil),                 // 30: ozone.om.SetBucket
-	(*ReplicationConfig)(nil),         // 31: ozone.om.ReplicationConfig
-	(*ChangeTargets)(nil),             // 32: ozone.om.ChangeTargets
-	(*ListTargets)(nil),               // 33: ozone.om.ListTargets
-	(*BucketDocument)(nil),            // 34: ozone.om.BucketDocument
-	(*GetBucketDocument)(nil),         // 35: ozone.om.GetBucketDocument
-	(*Lifecycle)(nil),                 // 36: ozone.om.Lifecycle
-	(*LifecycleRule)(nil),             // 37: ozone.om.LifecycleRule
-	(*Notification)(nil),              // 38: ozone.om.Notification
-	(*NotificationTarget)(nil),        // 39: ozone.om.NotificationTarget
-	(*BucketList)(nil),                // 40: ozone.om.BucketList
-	(*KeyMeta)(nil),                   // 41: ozone.om.KeyMeta
-	(*Checksum)(nil),                  // 42: ozone.om.Checksum
-	(*Part)(nil),                      // 43: ozone.om.Part
-	(*KeyInfo)(nil),                   // 44: ozone.om.KeyInfo
-	(*Appends)(nil),                   // 45: ozone.om.Appends
-	(*Retention)(nil),                 // 46: ozone.om.Retention
-	(*Encryption)(nil),                // 47: ozone.om.Encryption
-	(*Condition)(nil),                 // 48: ozone.om.Condition
-	(*CommitKey)(nil),                 // 49: ozone.om.CommitKey
-	(*GetKey)(nil),                    // 50: ozone.om.GetKey
-	(*KeyResult)(nil),                 // 51: ozone.om.KeyResult
-	(*Replicas)(nil),                  // 52: ozone.om.Replicas
-	(*ListKeys)(nil),                  // 53: ozone.om.ListKeys
-	(*KeyList)(nil),                   // 54: ozone.om.KeyList
-	(*ListVersions)(nil),              // 55: ozone.om.ListVersions
-	(*VersionList)(nil),               // 56: ozone.om.VersionList
-	(*DeleteKeys)(nil),                // 57: ozone.om.DeleteKeys
-	(*KeyToDelete)(nil),               // 58: ozone.om.KeyToDelete
-	(*DeleteResults)(nil),             // 59: ozone.om.DeleteResults
-	(*DeleteResult)(nil),              // 60: ozone.om.DeleteResult
-	(*CopyKey)(nil),                   // 61: ozone.om.CopyKey
-	(*RenameKey)(nil),                 // 62: ozone.om.RenameKey
-	(*SetKeyTags)(nil),                // 63: ozone.om.SetKeyTags
-	(*SetKeyACL)(nil),                 // 64: ozone.om.SetKeyACL
-	(*SetKeyLock)(nil),                // 65: ozone.om.SetKeyLock
-	(*CreateUpload)(nil),              // 66: ozone.om.CreateUpload
-	(*UploadInfo)(nil),                // 67: ozone.om.UploadInfo
-	(*GetUpload)(nil),                 // 68: ozone.om.GetUpload
-	(*CommitPart)(nil),                // 69: ozone.om.CommitPart
-	(*PartInfo)(nil),                  // 70: ozone.om.PartInfo
-	(*ListParts)(nil),                 // 71: ozone.om.ListParts
-	(*PartList)(nil),                  // 72: ozone.om.PartList
-	(*CompleteUpload)(nil),            // 73: ozone.om.CompleteUpload
-	(*AbortUpload)(nil),               // 74: ozone.om.AbortUpload
-	(*ListUploads)(nil),               // 75: ozone.om.ListUploads
-	(*UploadList)(nil),                // 76: ozone.om.UploadList
-	(*AllocateBlocks)(nil),            // 77: ozone.om.AllocateBlocks
-	(*BlockLeases)(nil),               // 78: ozone.om.BlockLeases
-	(*BlockLease)(nil),                // 79: ozone.om.BlockLease
-	(*ReportBadReplica)(nil),          // 80: ozone.om.ReportBadReplica
-	(*KeepBlocks)(nil),                // 81: ozone.om.KeepBlocks
-	(*ReleaseBlocks)(nil),             // 82: ozone.om.ReleaseBlocks
-	(*ContainerInfo)(nil),             // 83: ozone.om.ContainerInfo
-	(*ReplicaInfo)(nil),               // 84: ozone.om.ReplicaInfo
-	(*GetContainer)(nil),              // 85: ozone.om.GetContainer
-	(*CloseContainerNow)(nil),         // 86: ozone.om.CloseContainerNow
-	(*ListContainerBlocks)(nil),       // 87: ozone.om.ListContainerBlocks
-	(*ContainerBlocks)(nil),           // 88: ozone.om.ContainerBlocks
-	(*ContainerBlock)(nil),            // 89: ozone.om.ContainerBlock
-	(*GetReplication)(nil),            // 90: ozone.om.GetReplication
-	(*Plan)(nil),                      // 91: ozone.om.Plan
-	(*PlannedStep)(nil),               // 92: ozone.om.PlannedStep
-	(*ReplicationReport)(nil),         // 93: ozone.om.ReplicationReport
-	(*EncodingReport)(nil),            // 94: ozone.om.EncodingReport
-	(*Stored)(nil),                    // 95: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 96: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 97: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 98: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 99: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 100: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 101: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 102: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 103: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 104: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 105: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 106: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 107: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 108: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 109: ozone.om.ClusterStatus
-	(*StoreDisk)(nil),                 // 110: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 111: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 112: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 113: ozone.om.Problem
-	(*ReportProblems)(nil),            // 114: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 115: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 116: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 117: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 118: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 119: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 120: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 121: ozone.om.RoleList
-	(*Role)(nil),                      // 122: ozone.om.Role
-	(*GetBackup)(nil),                 // 123: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 124: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 125: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 126: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 127: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 128: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 129: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 130: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 131: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 132: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 133: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 134: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 135: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 136: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 137: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 138: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 139: ozone.om.ForgetContainers
-	(*SetTokenKeys)(nil),              // 140: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 141: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 142: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 143: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 144: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 145: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 146: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 147: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 148: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 149: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 150: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 151: ozone.om.ListUsers
-	(*UserList)(nil),                  // 152: ozone.om.UserList
-	(*GetSecret)(nil),                 // 153: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 154: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 155: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 156: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 157: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 158: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 159: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 160: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 161: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 162: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 163: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 164: ozone.om.ForgetEvents
-	(*At)(nil),                        // 165: ozone.om.At
-	(*HistoryInfo)(nil),               // 166: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 167: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 168: ozone.om.AccidentList
-	(*Accident)(nil),                  // 169: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 170: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 171: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 172: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 173: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 174: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 175: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 176: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 177: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 178: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 179: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 180: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 181: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 182: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 183: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 184: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 185: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 186: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 187: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 188: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 189: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 190: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 191: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 192: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 193: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 194: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 195: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 196: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 197: ozone.om.ExpireMoments
-	(*CopyFork)(nil),                  // 198: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 199: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 200: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 201: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 202: ozone.om.BeforeAppend
-	nil,                               // 203: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 204: ozone.om.ChangeTargets.Rules
-	nil,                               // 205: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 206: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 207: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 208: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 209: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 210: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 211: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 212: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 213: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 214: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 215: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 216: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 217: ozone.om.EncodingReport.BySchemeEntry
-	(*ListUnsent)(nil),                // 218: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 219: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 220: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 221: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 222: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 223: ozone.om.ExpectBackup
-	(*commonpb.Error)(nil),            // 224: ozone.common.Error
-	(*BackupState)(nil),               // 225: ozone.om.BackupState
-	(*JobLease)(nil),                  // 226: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 227: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 228: ozone.om.UnsentList
-	(*TargetAddress)(nil),             // 229: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 230: ozone.common.Block
-	(*commonpb.Node)(nil),             // 231: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 232: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 233: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 234: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 235: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 236: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 237: google.protobuf.FieldOptions
+	(*UsageScope)(nil),                // 21: ozone.om.UsageScope
+	(*GetUsage)(nil),                  // 22: ozone.om.GetUsage
+	(*SetQuota)(nil),                  // 23: ozone.om.SetQuota
+	(*ObjectLock)(nil),                // 24: ozone.om.ObjectLock
+	(*PublicAccessBlock)(nil),         // 25: ozone.om.PublicAccessBlock
+	(*DefaultEncryption)(nil),         // 26: ozone.om.DefaultEncryption
+	(*ACL)(nil),                       // 27: ozone.om.ACL
+	(*Grant)(nil),                     // 28: ozone.om.Grant
+	(*SetBucket)(nil),                 // 29: ozone.om.SetBucket
+	(*ReplicationConfig)(nil),         // 30: ozone.om.ReplicationConfig
+	(*ChangeTargets)(nil),             // 31: ozone.om.ChangeTargets
+	(*ListTargets)(nil),               // 32: ozone.om.ListTargets
+	(*BucketDocument)(nil),            // 33: ozone.om.BucketDocument
+	(*GetBucketDocument)(nil),         // 34: ozone.om.GetBucketDocument
+	(*Lifecycle)(nil),                 // 35: ozone.om.Lifecycle
+	(*LifecycleRule)(nil),             // 36: ozone.om.LifecycleRule
+	(*Notification)(nil),              // 37: ozone.om.Notification
+	(*NotificationTarget)(nil),        // 38: ozone.om.NotificationTarget
+	(*BucketList)(nil),                // 39: ozone.om.BucketList
+	(*KeyMeta)(nil),                   // 40: ozone.om.KeyMeta
+	(*Checksum)(nil),                  // 41: ozone.om.Checksum
+	(*Part)(nil),                      // 42: ozone.om.Part
+	(*KeyInfo)(nil),                   // 43: ozone.om.KeyInfo
+	(*Appends)(nil),                   // 44: ozone.om.Appends
+	(*Retention)(nil),                 // 45: ozone.om.Retention
+	(*Encryption)(nil),                // 46: ozone.om.Encryption
+	(*Condition)(nil),                 // 47: ozone.om.Condition
+	(*CommitKey)(nil),                 // 48: ozone.om.CommitKey
+	(*GetKey)(nil),                    // 49: ozone.om.GetKey
+	(*KeyResult)(nil),                 // 50: ozone.om.KeyResult
+	(*Replicas)(nil),                  // 51: ozone.om.Replicas
+	(*ListKeys)(nil),                  // 52: ozone.om.ListKeys
+	(*KeyList)(nil),                   // 53: ozone.om.KeyList
+	(*ListVersions)(nil),              // 54: ozone.om.ListVersions
+	(*VersionList)(nil),               // 55: ozone.om.VersionList
+	(*DeleteKeys)(nil),                // 56: ozone.om.DeleteKeys
+	(*KeyToDelete)(nil),               // 57: ozone.om.KeyToDelete
+	(*DeleteResults)(nil),             // 58: ozone.om.DeleteResults
+	(*DeleteResult)(nil),              // 59: ozone.om.DeleteResult
+	(*CopyKey)(nil),                   // 60: ozone.om.CopyKey
+	(*RenameKey)(nil),                 // 61: ozone.om.RenameKey
+	(*SetKeyTags)(nil),                // 62: ozone.om.SetKeyTags
+	(*SetKeyACL)(nil),                 // 63: ozone.om.SetKeyACL
+	(*SetKeyLock)(nil),                // 64: ozone.om.SetKeyLock
+	(*CreateUpload)(nil),              // 65: ozone.om.CreateUpload
+	(*UploadInfo)(nil),                // 66: ozone.om.UploadInfo
+	(*GetUpload)(nil),                 // 67: ozone.om.GetUpload
+	(*CommitPart)(nil),                // 68: ozone.om.CommitPart
+	(*PartInfo)(nil),                  // 69: ozone.om.PartInfo
+	(*ListParts)(nil),                 // 70: ozone.om.ListParts
+	(*PartList)(nil),                  // 71: ozone.om.PartList
+	(*CompleteUpload)(nil),            // 72: ozone.om.CompleteUpload
+	(*AbortUpload)(nil),               // 73: ozone.om.AbortUpload
+	(*ListUploads)(nil),               // 74: ozone.om.ListUploads
+	(*UploadList)(nil),                // 75: ozone.om.UploadList
+	(*AllocateBlocks)(nil),            // 76: ozone.om.AllocateBlocks
+	(*BlockLeases)(nil),               // 77: ozone.om.BlockLeases
+	(*BlockLease)(nil),                // 78: ozone.om.BlockLease
+	(*ReportBadReplica)(nil),          // 79: ozone.om.ReportBadReplica
+	(*KeepBlocks)(nil),                // 80: ozone.om.KeepBlocks
+	(*ReleaseBlocks)(nil),             // 81: ozone.om.ReleaseBlocks
+	(*ContainerInfo)(nil),             // 82: ozone.om.ContainerInfo
+	(*ReplicaInfo)(nil),               // 83: ozone.om.ReplicaInfo
+	(*GetContainer)(nil),              // 84: ozone.om.GetContainer
+	(*CloseContainerNow)(nil),         // 85: ozone.om.CloseContainerNow
+	(*ListContainerBlocks)(nil),       // 86: ozone.om.ListContainerBlocks
+	(*ContainerBlocks)(nil),           // 87: ozone.om.ContainerBlocks
+	(*ContainerBlock)(nil),            // 88: ozone.om.ContainerBlock
+	(*GetReplication)(nil),            // 89: ozone.om.GetReplication
+	(*Plan)(nil),                      // 90: ozone.om.Plan
+	(*PlannedStep)(nil),               // 91: ozone.om.PlannedStep
+	(*ReplicationReport)(nil),         // 92: ozone.om.ReplicationReport
+	(*EncodingReport)(nil),            // 93: ozone.om.EncodingReport
+	(*Stored)(nil),                    // 94: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 95: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 96: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 97: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 98: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 99: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 100: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 101: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 102: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 103: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 104: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 105: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 106: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 107: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 108: ozone.om.ClusterStatus
+	(*StoreDisk)(nil),                 // 109: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 110: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 111: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 112: ozone.om.Problem
+	(*ReportProblems)(nil),            // 113: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 114: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 115: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 116: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 117: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 118: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 119: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 120: ozone.om.RoleList
+	(*Role)(nil),                      // 121: ozone.om.Role
+	(*GetBackup)(nil),                 // 122: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 123: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 124: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 125: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 126: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 127: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 128: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 129: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 130: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 131: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 132: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 133: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 134: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 135: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 136: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
+	(*SetTokenKeys)(nil),              // 139: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 140: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 141: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 142: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 143: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 144: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 145: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 146: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 147: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 148: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 149: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 150: ozone.om.ListUsers
+	(*UserList)(nil),                  // 151: ozone.om.UserList
+	(*GetSecret)(nil),                 // 152: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 153: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 154: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 155: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 156: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 157: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 158: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 159: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 160: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 161: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 162: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 163: ozone.om.ForgetEvents
+	(*At)(nil),                        // 164: ozone.om.At
+	(*HistoryInfo)(nil),               // 165: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 166: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 167: ozone.om.AccidentList
+	(*Accident)(nil),                  // 168: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 169: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 170: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 171: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 172: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 173: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 174: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 175: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 176: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 177: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 178: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 179: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 180: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 181: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 182: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 183: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 184: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 185: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 186: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 187: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 188: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 189: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 190: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 191: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 192: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 193: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 194: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 195: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 196: ozone.om.ExpireMoments
+	(*CopyFork)(nil),                  // 197: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 198: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 199: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 200: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 201: ozone.om.BeforeAppend
+	nil,                               // 202: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 203: ozone.om.ChangeTargets.Rules
+	nil,                               // 204: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 205: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 206: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 207: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 208: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 209: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 210: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 211: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 212: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 213: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 214: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 215: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 216: ozone.om.EncodingReport.BySchemeEntry
+	(*ListUnsent)(nil),                // 217: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 218: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 219: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 220: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 221: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 222: ozone.om.ExpectBackup
+	(*commonpb.Error)(nil),            // 223: ozone.common.Error
+	(*BackupState)(nil),               // 224: ozone.om.BackupState
+	(*JobLease)(nil),                  // 225: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 226: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 227: ozone.om.UnsentList
+	(*TargetAddress)(nil),             // 228: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 229: ozone.common.Block
+	(*commonpb.Node)(nil),             // 230: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 231: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 232: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 233: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 234: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 235: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 236: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20703,380 +20619,379 @@ var file_ompb_om_proto_depIdxs = []int32{
 	16,  // 5: ozone.om.Request.delete_bucket:type_name -> ozone.om.DeleteBucket
 	17,  // 6: ozone.om.Request.get_bucket:type_name -> ozone.om.GetBucket
 	18,  // 7: ozone.om.Request.list_buckets:type_name -> ozone.om.ListBuckets
-	30,  // 8: ozone.om.Request.set_bucket:type_name -> ozone.om.SetBucket
-	35,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
-	32,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
-	33,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	218, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	219, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
-	49,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
-	50,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
-	53,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
-	57,  // 17: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
-	61,  // 18: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
-	62,  // 19: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
-	63,  // 20: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
-	55,  // 21: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
-	64,  // 22: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
-	65,  // 23: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
-	66,  // 24: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
-	69,  // 25: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
-	71,  // 26: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
-	73,  // 27: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
-	74,  // 28: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
-	75,  // 29: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
-	68,  // 30: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
-	77,  // 31: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
-	80,  // 32: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
-	81,  // 33: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
-	82,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	106, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	102, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	120, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
-	87,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
-	85,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
-	90,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	101, // 41: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
-	86,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	96,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	115, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	118, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	119, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	148, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	149, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	150, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	151, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	153, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	157, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	156, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	128, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	130, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	131, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	132, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	133, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	143, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	144, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	145, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	162, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	164, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	134, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	136, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	137, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	138, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	139, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	135, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	140, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
-	21,  // 71: ozone.om.Request.count_usage:type_name -> ozone.om.CountUsage
-	24,  // 72: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
-	23,  // 73: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	126, // 74: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	108, // 75: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	114, // 76: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	220, // 77: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	111, // 78: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	125, // 79: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	146, // 80: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	123, // 81: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	221, // 82: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	222, // 83: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	223, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	170, // 85: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	167, // 86: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	175, // 87: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	177, // 88: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	179, // 89: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	180, // 90: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	181, // 91: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	182, // 92: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	183, // 93: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	184, // 94: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	185, // 95: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	189, // 96: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	192, // 97: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	195, // 98: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	196, // 99: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	197, // 100: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	198, // 101: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 102: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	224, // 103: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 104: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 105: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 106: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	40,  // 107: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	51,  // 108: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	54,  // 109: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	59,  // 110: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	56,  // 111: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	34,  // 112: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	67,  // 113: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	70,  // 114: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	72,  // 115: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	76,  // 116: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	78,  // 117: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	107, // 118: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	103, // 119: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	121, // 120: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	147, // 121: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	152, // 122: ozone.om.Response.users:type_name -> ozone.om.UserList
-	129, // 123: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	83,  // 124: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	88,  // 125: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	93,  // 126: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	116, // 127: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	124, // 128: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	225, // 129: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	163, // 130: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	97,  // 131: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	158, // 132: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 133: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	109, // 134: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	226, // 135: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	227, // 136: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	228, // 137: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	127, // 138: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	171, // 139: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	168, // 140: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	176, // 141: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	178, // 142: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	187, // 143: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	186, // 144: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	190, // 145: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	20,  // 146: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 147: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	28,  // 148: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	34,  // 149: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 150: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 151: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	25,  // 152: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	26,  // 153: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	28,  // 154: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	27,  // 155: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	203, // 156: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 157: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	166, // 158: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	194, // 159: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 160: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	22,  // 161: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	22,  // 162: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	29,  // 163: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 164: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	25,  // 165: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	26,  // 166: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	28,  // 167: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	27,  // 168: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	34,  // 169: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	31,  // 170: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	188, // 171: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 172: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	229, // 173: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	204, // 174: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 175: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	205, // 176: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 177: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	37,  // 178: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	206, // 179: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	39,  // 180: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 181: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	207, // 182: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	208, // 183: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	209, // 184: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	42,  // 185: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	202, // 186: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	41,  // 187: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	42,  // 188: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	230, // 189: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	43,  // 190: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	28,  // 191: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	46,  // 192: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	47,  // 193: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	45,  // 194: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	14,  // 195: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	41,  // 196: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	42,  // 197: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	230, // 198: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	48,  // 199: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	28,  // 200: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	46,  // 201: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	47,  // 202: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 203: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	165, // 204: ozone.om.GetKey.at:type_name -> ozone.om.At
-	44,  // 205: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 206: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	210, // 207: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	231, // 208: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	232, // 209: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 210: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 211: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	44,  // 212: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 213: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	44,  // 214: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 215: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	58,  // 216: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	48,  // 217: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	60,  // 218: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	224, // 219: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 220: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	48,  // 221: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 222: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	48,  // 223: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	41,  // 224: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	28,  // 225: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	46,  // 226: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	47,  // 227: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	42,  // 228: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	165, // 229: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 230: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	48,  // 231: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	48,  // 232: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 233: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	211, // 234: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 235: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	28,  // 236: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 237: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	46,  // 238: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 239: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	41,  // 240: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	28,  // 241: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	46,  // 242: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	47,  // 243: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	41,  // 244: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 245: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	44,  // 246: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	28,  // 247: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	46,  // 248: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	47,  // 249: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	14,  // 250: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 251: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	42,  // 252: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	230, // 253: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	42,  // 254: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	230, // 255: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 256: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	70,  // 257: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	67,  // 258: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 259: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	43,  // 260: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	48,  // 261: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	42,  // 262: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	42,  // 263: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 264: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 265: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	67,  // 266: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	79,  // 267: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	233, // 268: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	231, // 269: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	232, // 270: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	233, // 271: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	233, // 272: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	230, // 273: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	234, // 274: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	84,  // 275: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	232, // 276: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	234, // 277: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 278: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	89,  // 279: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	231, // 280: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	91,  // 281: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	212, // 282: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	100, // 283: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	213, // 284: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	214, // 285: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	215, // 286: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	100, // 287: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	92,  // 288: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	94,  // 289: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	95,  // 290: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	95,  // 291: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	95,  // 292: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	95,  // 293: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	216, // 294: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	217, // 295: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	98,  // 296: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	233, // 297: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 298: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	100, // 299: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	83,  // 300: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	231, // 301: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	105, // 302: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	104, // 303: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	113, // 304: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	112, // 305: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	94,  // 306: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	235, // 307: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	110, // 308: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 309: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	113, // 310: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	122, // 311: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	117, // 312: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	3,   // 313: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	122, // 314: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	232, // 315: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	234, // 316: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	231, // 317: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	232, // 318: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	141, // 319: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	233, // 320: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	142, // 321: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	147, // 322: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 323: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	155, // 324: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	154, // 325: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	154, // 326: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	160, // 327: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	41,  // 328: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 329: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	161, // 330: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	188, // 331: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 332: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	168, // 333: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	169, // 334: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 335: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	165, // 336: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	165, // 337: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	173, // 338: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	172, // 339: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	172, // 340: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	172, // 341: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	174, // 342: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	44,  // 343: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	224, // 344: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 345: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 346: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	224, // 347: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 348: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 349: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 350: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 351: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 352: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 353: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 354: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 355: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 356: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 357: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 358: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 359: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	44,  // 360: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	44,  // 361: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 362: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 363: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 364: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 365: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 366: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 367: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 368: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 369: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	236, // 370: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	52,  // 371: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	99,  // 372: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	95,  // 373: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	237, // 374: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	237, // 375: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 376: ozone.om.operation:type_name -> ozone.om.Operation
-	377, // [377:377] is the sub-list for method output_type
-	377, // [377:377] is the sub-list for method input_type
-	376, // [376:377] is the sub-list for extension type_name
-	374, // [374:376] is the sub-list for extension extendee
-	0,   // [0:374] is the sub-list for field type_name
+	29,  // 8: ozone.om.Request.set_bucket:type_name -> ozone.om.SetBucket
+	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
+	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
+	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
+	217, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	218, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
+	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
+	52,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
+	56,  // 17: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
+	60,  // 18: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
+	61,  // 19: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
+	62,  // 20: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
+	54,  // 21: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
+	63,  // 22: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
+	64,  // 23: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
+	65,  // 24: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
+	68,  // 25: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
+	70,  // 26: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
+	72,  // 27: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
+	73,  // 28: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
+	74,  // 29: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
+	67,  // 30: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
+	76,  // 31: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
+	79,  // 32: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
+	80,  // 33: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
+	81,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
+	105, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	101, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	119, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	86,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
+	84,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
+	89,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
+	100, // 41: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	85,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
+	95,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	114, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	117, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	118, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	147, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	148, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	149, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	150, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	152, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	156, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	155, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	127, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	129, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	130, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	131, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	132, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	142, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	143, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	144, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	161, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	163, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	133, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	135, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	136, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	137, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	138, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	134, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	139, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	23,  // 71: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
+	22,  // 72: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
+	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	219, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	110, // 77: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	124, // 78: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	145, // 79: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	122, // 80: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	220, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	221, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	222, // 83: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	169, // 84: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	166, // 85: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	174, // 86: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	176, // 87: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	178, // 88: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	179, // 89: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	180, // 90: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	181, // 91: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	182, // 92: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	183, // 93: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	184, // 94: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	188, // 95: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	191, // 96: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	194, // 97: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	195, // 98: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	196, // 99: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	197, // 100: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 101: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	223, // 102: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 103: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 104: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 105: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 106: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 107: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	53,  // 108: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	58,  // 109: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	55,  // 110: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 111: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	66,  // 112: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	69,  // 113: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	71,  // 114: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	75,  // 115: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	77,  // 116: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	106, // 117: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	102, // 118: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 119: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	146, // 120: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	151, // 121: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 122: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	82,  // 123: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	87,  // 124: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	92,  // 125: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	115, // 126: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 127: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	224, // 128: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	162, // 129: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	96,  // 130: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	157, // 131: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 132: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	108, // 133: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	225, // 134: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	226, // 135: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	227, // 136: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 137: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	170, // 138: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	167, // 139: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	175, // 140: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	177, // 141: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	186, // 142: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	185, // 143: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	189, // 144: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	20,  // 145: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 146: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 147: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 148: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 149: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 150: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 151: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 152: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 153: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 154: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	202, // 155: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 156: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	165, // 157: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	193, // 158: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 159: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 160: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 161: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 162: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 163: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 164: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 165: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 166: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 167: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 168: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 169: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	187, // 170: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 171: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	228, // 172: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	203, // 173: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 174: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	204, // 175: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 176: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 177: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	205, // 178: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 179: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 180: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	206, // 181: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	207, // 182: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	208, // 183: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 184: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	201, // 185: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 186: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 187: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	229, // 188: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 189: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 190: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 191: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 192: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 193: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	14,  // 194: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 195: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 196: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	229, // 197: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 198: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 199: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 200: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 201: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 202: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	164, // 203: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 204: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 205: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	209, // 206: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	230, // 207: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	231, // 208: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 209: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 210: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 211: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 212: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 213: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 214: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 215: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 216: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 217: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	223, // 218: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 219: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 220: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 221: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 222: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 223: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 224: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 225: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 226: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 227: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	164, // 228: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 229: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 230: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 231: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 232: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	210, // 233: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 234: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 235: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 236: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 237: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 238: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 239: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 240: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 241: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 242: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 243: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 244: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 245: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 246: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 247: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 248: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	14,  // 249: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 250: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 251: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	229, // 252: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 253: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	229, // 254: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 255: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 256: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 257: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 258: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 259: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 260: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 261: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 262: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 263: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 264: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 265: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	78,  // 266: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	232, // 267: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	230, // 268: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	231, // 269: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	232, // 270: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	232, // 271: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	229, // 272: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	233, // 273: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 274: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	231, // 275: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	233, // 276: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 277: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 278: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	230, // 279: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 280: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	211, // 281: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 282: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	212, // 283: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	213, // 284: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	214, // 285: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 286: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 287: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 288: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 289: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 290: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 291: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 292: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	215, // 293: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	216, // 294: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 295: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	232, // 296: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 297: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 298: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 299: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	230, // 300: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 301: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 302: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	112, // 303: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 304: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 305: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	234, // 306: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 307: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 308: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 309: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 310: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 311: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	3,   // 312: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 313: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	231, // 314: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	233, // 315: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	230, // 316: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	231, // 317: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	140, // 318: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	232, // 319: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	141, // 320: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	146, // 321: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 322: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	154, // 323: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	153, // 324: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	153, // 325: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	159, // 326: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 327: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 328: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	160, // 329: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	187, // 330: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 331: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	167, // 332: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	168, // 333: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 334: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	164, // 335: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	164, // 336: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	172, // 337: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	171, // 338: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	171, // 339: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	171, // 340: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	173, // 341: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 342: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	223, // 343: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 344: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 345: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	223, // 346: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 347: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 348: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 349: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 350: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 351: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 352: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 353: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 354: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 355: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 356: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 357: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 358: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 359: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 360: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 361: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 362: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 363: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 364: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 365: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 366: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 367: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 368: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	235, // 369: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 370: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 371: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 372: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	236, // 373: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	236, // 374: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 375: ozone.om.operation:type_name -> ozone.om.Operation
+	376, // [376:376] is the sub-list for method output_type
+	376, // [376:376] is the sub-list for method input_type
+	375, // [375:376] is the sub-list for extension type_name
+	373, // [373:375] is the sub-list for extension extendee
+	0,   // [0:373] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21159,7 +21074,6 @@ func file_ompb_om_proto_init() {
 		(*Request_ForgetContainers)(nil),
 		(*Request_SetContainerShards)(nil),
 		(*Request_SetTokenKeys)(nil),
-		(*Request_CountUsage)(nil),
 		(*Request_SetQuota)(nil),
 		(*Request_GetUsage)(nil),
 		(*Request_AdoptDatanodes)(nil),
@@ -21235,13 +21149,13 @@ func file_ompb_om_proto_init() {
 		(*Response_Snapshots)(nil),
 		(*Response_Diff)(nil),
 	}
-	file_ompb_om_proto_msgTypes[17].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[16].OneofWrappers = []any{
 		(*UsageScope_Bucket)(nil),
 		(*UsageScope_Volume)(nil),
 		(*UsageScope_User)(nil),
 	}
-	file_ompb_om_proto_msgTypes[19].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[25].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[18].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[24].OneofWrappers = []any{
 		(*SetBucket_Versioning)(nil),
 		(*SetBucket_ObjectLock)(nil),
 		(*SetBucket_ObjectOwnership)(nil),
@@ -21257,36 +21171,36 @@ func file_ompb_om_proto_init() {
 		(*SetBucket_UndoWindowNs)(nil),
 		(*SetBucket_SnapshotSchedule)(nil),
 	}
-	file_ompb_om_proto_msgTypes[27].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[26].OneofWrappers = []any{
 		(*ChangeTargets_Address)(nil),
 		(*ChangeTargets_Remove)(nil),
 		(*ChangeTargets_Resync)(nil),
 		(*ChangeTargets_Rules_)(nil),
 	}
-	file_ompb_om_proto_msgTypes[32].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[31].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[42].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[43].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[44].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[60].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[59].OneofWrappers = []any{
 		(*SetKeyLock_Retention)(nil),
 		(*SetKeyLock_LegalHold)(nil),
 	}
-	file_ompb_om_proto_msgTypes[68].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[79].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[87].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[143].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[160].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[78].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[142].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[159].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[195].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[194].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   213,
+			NumMessages:   212,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -1,0 +1,186 @@
+package state
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// edit describes the change of one version. Without old it adds a version, and without new it removes one. If both are
+// the same version, that version changes in place. Otherwise new replaces old.
+type edit struct {
+	old *ompb.KeyInfo // as find returned it
+	new *ompb.KeyInfo // without a serial, it is a new version, and change sets the fields that belong to om
+
+	getsID   bool          // the new version gets an id from om
+	byDate   bool          // the new version goes where its date belongs; otherwise it becomes the newest
+	appended *ompb.KeyInfo // blocks and parts that a change in place adds
+	bypass   bool          // the caller may bypass a GOVERNANCE retention
+	prepaid  amount        // the share of new that the usage counts already, as parts of an upload
+	event    string        // the notification about the edit; "": none
+}
+
+func (e *edit) key() string   { return cmp.Or(e.new, e.old).Key }
+func (e *edit) inPlace() bool { return sameVersion(e.old, e.new) }
+
+// growth returns how much the edit adds to the usage.
+func (e *edit) growth() amount { return sizeOf(e.new).minus(sizeOf(e.old)) }
+
+// change makes edits of the versions in a bucket, one after the other. No other code writes versions, which
+// internal/coderules checks.
+//
+// Invariant: all checks come before the first write that a client could see, so either all edits are made or none.
+func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
+	var growth amount
+	for i := range edits {
+		e := &edits[i]
+		if err := c.checkEdit(b, why, e); err != nil {
+			return err
+		}
+		growth = growth.plus(e.growth()).minus(e.prepaid)
+	}
+	if why.quota {
+		if err := c.checkQuota(b, growth); err != nil {
+			return err
+		}
+	}
+	for i := range edits {
+		c.commitEdit(b, why, &edits[i])
+	}
+	return nil
+}
+
+// checkEdit returns an error if a limit or a lock forbids the edit.
+func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
+	if why.inherits {
+		return c.reserveMoves(len(e.new.Blocks))
+	}
+	if err := cmp.Or(checkKey(e.key()), c.checkLocks(e)); err != nil {
+		return err
+	}
+	if err := c.inherit(b, e.key()); err != nil {
+		return err
+	}
+	if e.new != nil && !e.inPlace() {
+		if err := cmp.Or(c.checkVacant(b, e), c.checkOutsideSnapshots(b, why, e.key())); err != nil {
+			return err
+		}
+	}
+	if why.undo {
+		if err := c.checkKept(b, e.old, c.index); err != nil {
+			return err
+		}
+	}
+	return c.reserveMoves(c.movedBlocks(b, e))
+}
+
+// checkLocks returns an error if the edit removes a locked version, changes its bytes or weakens its retention.
+func (c *call) checkLocks(e *edit) error {
+	switch {
+	case !e.inPlace() || e.appended != nil:
+		return locked(e.old, c.earliest(), e.bypass)
+	case proto.Equal(e.old.Retention, e.new.Retention):
+		return nil
+	}
+	return checkRetentionChange(e.old.Retention, e.new.Retention, c.earliest(), e.bypass)
+}
+
+// checkVacant returns an error if the new version would take the row or the id of a version that stays.
+func (c *call) checkVacant(b *ompb.BucketInfo, e *edit) error {
+	var other *ompb.KeyInfo
+	if e.new.Serial != 0 {
+		other = c.findByOrder(b, e.key(), orderOf(e.new))
+	}
+	if other == nil && !e.getsID && (e.old == nil || e.old.VersionId != e.new.VersionId) {
+		other = c.findExactly(b, e.key(), versionName(e.new))
+	}
+	if other != nil {
+		return ozerr.New(ozerr.Internal, "the new version of key %q would overwrite version %s", other.Key,
+			versionName(other))
+	}
+	return nil
+}
+
+// movedBlocks returns the number of blocks whose references the edit changes.
+func (c *call) movedBlocks(b *ompb.BucketInfo, e *edit) int {
+	if e.inPlace() {
+		if c.snapshotsLoseTags(b, e) {
+			return len(e.old.Blocks)
+		}
+		return len(e.appended.GetBlocks())
+	}
+	n := len(e.old.GetBlocks()) + len(e.new.GetBlocks())
+	if b.Versioning != "" && e.new != nil && !isCurrent(e.old) && c.keepsHistory(b) {
+		n += len(c.current(b, e.key()).GetBlocks()) // the history gets a copy of the current version
+	}
+	return n
+}
+
+// commitEdit makes an edit that has been checked, with all its consequences. It cannot fail.
+func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
+	newest := e.old
+	if !newest.GetLatest() {
+		newest = c.newest(b, e.key())
+	}
+	if e.inPlace() {
+		c.writeInPlace(b, e)
+	} else {
+		c.stamp(b, why, e, newest)
+		c.writeVersions(b, why, e, newest)
+	}
+	c.count(b, e.growth())
+	if why.replicates {
+		c.markEdit(b, e, sameVersion(e.old, newest))
+	}
+	switch {
+	case e.event == "":
+	case e.new == nil:
+		c.emit(b, e.event, &ompb.KeyInfo{Key: e.old.Key, VersionId: e.old.VersionId})
+	default:
+		c.emit(b, e.event, e.new)
+	}
+}
+
+// stamp sets the fields of an added version that belong to om. newest is the newest version of its key, or nil.
+func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInfo) {
+	v := e.new
+	if v == nil || why.inherits {
+		return
+	}
+	c.beginPeriod(why, v)
+	if v.Serial != 0 { // an undo puts it back
+		return
+	}
+	v.Serial, v.AddedIndex, v.Generation = c.nextIDs("version", 1), c.index, c.index
+	v.Origin = cmp.Or(v.Origin, v.Serial)
+	if v.WrittenIndex == 0 {
+		v.WrittenIndex, v.WrittenNs = c.index, c.latest()
+	}
+	v.OrderNs = c.now()
+	if v.Imported {
+		v.OrderNs = v.ModifiedNs
+	}
+	if !e.byDate {
+		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1)
+	}
+	if why.replicates && c.replicatesVersions(b) { // targets sort versions by date, and must find the same order
+		v.ModifiedNs = v.OrderNs
+	}
+	if e.getsID {
+		v.VersionId = orderOf(v).versionID()
+	}
+}
+
+// beginPeriod records in v that this request makes it the current version.
+func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
+	v.CurrentSince, v.Writer, v.ByUndo = c.index, "", why.undo
+	if c.actor() != v.Owner {
+		v.Writer = c.actor()
+	}
+}
+
+// writer returns the actor who has made a version the current one.
+func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }

@@ -1,0 +1,53 @@
+package state
+
+import "github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+
+// cause is the reason for a change of versions. It holds all rules that depend on the reason.
+type cause struct {
+	quota      bool // the change must fit into the quotas
+	replicates bool // it is sent to the targets of replication
+	listed     bool // its removals appear in the list of accidents
+	expires    bool // its deletions are reported as expirations
+	undo       bool // it brings back what the bucket had, and must lose nothing that the bucket has now
+	inherits   bool // it only stores a version that clients see already
+}
+
+// Copies from another store are not replicated, so two sites cannot send a change back and forth. As in AWS, neither
+// are the deletions of lifecycle rules. An administrator's undo ignores quotas, because an attacker may have filled
+// them.
+var (
+	byClient    = cause{quota: true, replicates: true, listed: true}
+	byLifecycle = cause{listed: true, expires: true}
+	byCopy      = cause{quota: true, listed: true} // an import, or the replication of another store
+	byUndo      = cause{quota: true, replicates: true, listed: true, undo: true}
+	byAdminUndo = cause{replicates: true, undo: true}
+	byFork      = cause{inherits: true}
+)
+
+// cause returns the cause of the changes that the request asks for.
+func (c *call) cause() cause {
+	switch restore := c.req.GetRestoreKeys(); {
+	case restore.GetByAdministrator():
+		return byAdminUndo
+	case restore != nil:
+		return byUndo
+	case c.req.GetDeleteKeys().GetLifecycle():
+		return byLifecycle
+	case c.req.Replica:
+		return byCopy
+	}
+	return byClient
+}
+
+// deletionEvent returns the notification about a deletion that adds a delete marker, or that removes a version.
+func (why cause) deletionEvent(addsMarker bool) string {
+	switch {
+	case addsMarker && why.expires:
+		return notification.ExpiredMarker
+	case addsMarker:
+		return notification.RemovedMarker
+	case why.expires:
+		return notification.ExpiredDelete
+	}
+	return notification.RemovedDelete
+}

@@ -1,0 +1,119 @@
+package state
+
+import (
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Invariant: the version of a key with the highest order is in table.Keys, unless it is a delete marker; then
+// table.Markers has its order. All other versions are in table.Versions, and table.VersionIDs has the order of those
+// whose id does not contain it.
+
+// writeVersions writes the rows and the references of an edit that adds, removes or replaces a version. newest is the
+// newest version of the key before the edit, or nil.
+func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInfo) {
+	if e.new != nil { // first, so that the blocks that it shares with the old version are not freed
+		c.addReference(referenceOf(b, e.new), e.new.Blocks)
+	}
+	if e.old != nil {
+		c.removeVersion(b, why, e.old, e.new)
+	}
+	removesNewest, addsNewest := sameVersion(e.old, newest), orderOf(newest).older(orderOf(e.new))
+	switch {
+	case newest.GetDeleteMarker() && (removesNewest || addsNewest):
+		table.Markers.Delete(c.tx, table.ObjectKey(b.Id, newest.Key))
+	case newest != nil && addsNewest && !removesNewest:
+		c.demote(b, why, newest, e.new)
+	}
+	if e.new != nil {
+		c.storeVersion(b, e.new, addsNewest)
+	}
+	if removesNewest && !addsNewest && b.Versioning != "" {
+		c.promote(b, why, c.nextOlder(b, newest))
+	}
+}
+
+// storeVersion writes the row of a version that the key does not have.
+func (c *call) storeVersion(b *ompb.BucketInfo, v *ompb.KeyInfo, newest bool) {
+	v.Latest = newest
+	rows, row := rowOf(b, v)
+	rows.Put(c.tx, c.index, row, v)
+	if !isCurrent(v) {
+		c.indexVersionID(b, v)
+	}
+	if newest && v.DeleteMarker {
+		table.Markers.Put(c.tx, table.ObjectKey(b.Id, v.Key), orderOf(v).bytes())
+	}
+}
+
+// removeVersion removes the row of a version, which may become a past version. next replaces it, and may be nil.
+func (c *call) removeVersion(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo) {
+	if !isCurrent(v) {
+		c.unindexVersionID(b, v)
+	}
+	if !c.moveToPast(b, why, v, next) {
+		rows, row := rowOf(b, v)
+		rows.Delete(c.tx, row)
+		c.removeReference(referenceOf(b, v), v.Blocks, nil)
+	}
+}
+
+// demote makes the current version a noncurrent one, because next is newer. cur may be only a head.
+func (c *call) demote(b *ompb.BucketInfo, why cause, cur, next *ompb.KeyInfo) {
+	c.copyToPast(b, why, cur, next)
+	table.Keys.Move(c.tx, table.ObjectKey(b.Id, cur.Key), table.Versions, versionRow(b, cur.Key, orderOf(cur)))
+	c.indexVersionID(b, cur)
+}
+
+// promote makes a version in table.Versions the newest of its key. v is its head, or nil if no version is left.
+func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
+	if v == nil {
+		return
+	}
+	row := table.ObjectKey(b.Id, v.Key)
+	if v.DeleteMarker {
+		table.Markers.Put(c.tx, row, orderOf(v).bytes())
+		return
+	}
+	c.unindexVersionID(b, v)
+	table.Versions.Move(c.tx, versionRow(b, v.Key, orderOf(v)), table.Keys, row)
+	if v = table.Keys.Brief(c.tx, row); v == nil { // after an error of the storage
+		return
+	}
+	c.beginPeriod(why, v)
+	table.Keys.Change(c.tx, row, v)
+	if why.undo {
+		c.emit(b, notification.CreatedCopy, v)
+	}
+}
+
+// indexVersionID lets findExactly find a version in table.Versions by its id.
+func (c *call) indexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
+	if _, own := parseVersionID(v.VersionId); !own {
+		table.VersionIDs.Put(c.tx, table.VersionIDKey(b.Id, v.Key, versionName(v)), orderOf(v).bytes())
+	}
+}
+
+func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
+	if _, own := parseVersionID(v.VersionId); !own {
+		table.VersionIDs.Delete(c.tx, table.VersionIDKey(b.Id, v.Key, versionName(v)))
+	}
+}
+
+// writeInPlace writes a version that has got new tags, a new ACL, a new lock or an append.
+func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
+	rows, row := rowOf(b, e.old)
+	if e.appended != nil {
+		e.new.Generation = c.index
+		c.addReference(referenceOf(b, e.new), e.appended.Blocks)
+		rows.Extend(c.tx, c.index, row, e.new, e.appended)
+		return
+	}
+	if c.snapshotsLoseTags(b, e) {
+		c.addCopy(b, e.key(), &ompb.Removal{CurrentSince: e.old.CurrentSince, Retagged: true})
+		e.new.CurrentSince = c.index
+	}
+	rows.Change(c.tx, row, e.new)
+	c.changeCopies(b, e.new)
+}

@@ -1,0 +1,247 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// period is a time during which a version was the current one of its key.
+type period struct {
+	pastVersion               // without a position, the period has not ended
+	version     *ompb.KeyInfo // without blocks and parts
+}
+
+// keyUndo decides which current version one key gets. The key returns to its state at one raft index: that of the
+// moment, or with PlanUndo.By, the last one before that user's changes.
+type keyUndo struct {
+	*undoPlanner
+	past []pastVersion // those that were removed after the moment, the oldest first
+	cur  period        // its version is nil if the key does not exist
+}
+
+// step returns the step that gives the key its current version, or nil if the key needs none.
+func (k keyUndo) step() *ompb.UndoStep {
+	cur := k.cur.version
+	to, firstChange := k.target()
+	changedLater := max(cur.GetCurrentSince(), cur.GetGeneration()) > k.until
+	if firstChange == 0 || firstChange > k.until || (k.r.Exact && changedLater) {
+		return nil
+	}
+	to = max(to, k.existed)
+	want := k.periodAt(to)
+	switch {
+	case k.refill && cur != nil:
+		k.noteTaken()
+		return nil
+	case k.refillsLast || (want.version == nil && cur == nil && !k.r.Exact):
+		want, to = k.lastUpload(), present
+	case want.version == nil && k.r.Exact && cur != nil && k.plan.Incomplete && cur.WrittenIndex <= k.at:
+		want = k.cur // it was only renamed or copied, and its original may be gone
+	}
+	if want.version == nil {
+		return k.stepForNewKey()
+	}
+	if !k.r.Exact && sameVersion(want.version, cur) { // only an exact undo cuts off appends
+		return nil
+	}
+	step := k.restoreStep(want, to)
+	if sameObject(step.Version, cur) {
+		return nil
+	}
+	if !k.r.Exact && !k.r.ShortLived && !k.refill && isShortLived(step) {
+		addToSample(k.plan.ShortLived, k.cur.key)
+		return nil
+	}
+	return step
+}
+
+// stepForNewKey returns the step for a key that had no version in the state to which it returns, or nil.
+func (k keyUndo) stepForNewKey() *ompb.UndoStep {
+	cur := k.cur.version
+	switch {
+	case cur == nil:
+	case !k.r.Exact && k.r.By == "" && k.periodAt(cur.CurrentSince-1).version != nil:
+		addToSample(k.plan.Newer, cur.Key)
+	case k.r.Exact && (!k.plan.Incomplete || k.r.By != ""): // otherwise the key may have had a version that is gone
+		return &ompb.UndoStep{
+			Restore: &ompb.KeyToRestore{Key: cur.Key, Delete: true},
+			Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: writer(cur),
+		}
+	}
+	return nil
+}
+
+// target returns the raft index of the state to which the key returns, and that of the first change that is undone.
+// The latter is 0 if there is none.
+func (k keyUndo) target() (to, firstChange uint64) {
+	if k.r.By != "" {
+		firstChange = k.firstChangeOfUser()
+		return firstChange - 1, firstChange
+	}
+	switch first := k.periodAfter(k.at); {
+	case first.version == nil:
+		return k.at, 0
+	case first.version.CurrentSince > k.existed:
+		return k.at, first.version.CurrentSince
+	default:
+		return k.at, cmp.Or(first.removed.index, k.firstAppend(first))
+	}
+}
+
+// firstChangeOfUser goes back through the changes of the key since the moment, until it meets one of another user. It
+// returns the raft index of the earliest change of PlanUndo.By that it has passed, or 0. Undos and the appends of other
+// users do not stop it, because they would shield what an attacker has written. New tags do not count as changes.
+func (k keyUndo) firstChangeOfUser() (first uint64) {
+	passes := func(user string, index uint64, byUndo bool) bool {
+		if user == k.r.By && index > k.at {
+			first = min(cmp.Or(first, present), index)
+		}
+		return index > k.at && (user == k.r.By || byUndo)
+	}
+	next := k.cur
+	passesPeriod := func(retagged bool) bool {
+		if next.version == nil {
+			return true
+		}
+		passes(k.r.By, k.firstAppend(next), false)
+		return retagged || passes(writer(next.version), next.version.CurrentSince, next.version.ByUndo)
+	}
+	for _, name := range slices.Backward(k.past) {
+		p := k.read(name)
+		if !wasCurrent(p.version, p.removed) {
+			continue
+		}
+		r := k.removal(p)
+		if !passesPeriod(r.GetRetagged() && sameVersion(p.version, next.version)) {
+			return first
+		}
+		if !r.GetRetagged() && !passes(r.GetUser(), p.removed.index, r.GetByUndo()) {
+			return k.beforeEviction(first, p, r)
+		}
+		next = p
+	}
+	passesPeriod(false)
+	return first
+}
+
+// beforeEviction returns first, unless another user has overwritten p with a version that was evicted from the history
+// later. The key then gets p, which is the last version that is left.
+func (k keyUndo) beforeEviction(first uint64, p period, r *ompb.Removal) uint64 {
+	evicted := first != 0 && r.GetOverwritten() && first <= k.c.history(k.source).ThinnedIndex &&
+		k.periodAt(first-1).version == nil
+	if !evicted {
+		return first
+	}
+	k.plan.Incomplete = true
+	return p.removed.index
+}
+
+// periodAfter returns the first period that ended after a raft index, or else the present one.
+func (k keyUndo) periodAfter(index uint64) period {
+	i, _ := slices.BinarySearchFunc(k.past, index+1,
+		func(p pastVersion, index uint64) int { return cmp.Compare(p.removed.index, index) })
+	for _, name := range k.past[i:] {
+		if p := k.read(name); wasCurrent(p.version, p.removed) {
+			return p
+		}
+	}
+	return k.cur
+}
+
+// periodAt returns the period that the state at a raft index shows. Its version is nil if there is none. If that state
+// has expired, it is the first period that is left of those that began before the oldest complete state.
+func (k keyUndo) periodAt(index uint64) period {
+	from := index
+	if index == k.existed {
+		from = k.at
+	}
+	if p := k.periodAfter(from); p.version.GetCurrentSince() <= index {
+		return p
+	}
+	return period{}
+}
+
+// lastUpload returns the last period of a deleted key, or one without a version if an undo has deleted the key. An old
+// version does not count if it only became current because newer ones were deleted.
+func (k keyUndo) lastUpload() period {
+	for _, name := range slices.Backward(k.past) {
+		p := k.read(name)
+		v := p.version
+		switch {
+		case !wasCurrent(v, p.removed):
+		case k.removal(p).GetByUndo() && !k.refill:
+			return period{}
+		case v.CurrentSince == v.AddedIndex || v.CurrentSince <= k.existed:
+			return p
+		}
+	}
+	return period{}
+}
+
+// noteTaken counts the key if a deleted bucket had other content there than the new one has.
+func (k keyUndo) noteTaken() {
+	sameContent := func(p period) bool { return p.version.GetEtag() == k.cur.version.Etag }
+	if k.source != k.bucket && !sameContent(k.periodAfter(k.at)) && !sameContent(k.lastUpload()) {
+		addToSample(k.plan.Taken, k.cur.key)
+	}
+}
+
+// firstAppend returns the raft index of the first append to a version after the moment, or 0. With PlanUndo.By, only
+// the appends of that user count.
+func (u *undoPlanner) firstAppend(p period) uint64 {
+	if v := p.version; v.Generation > max(u.at, v.AddedIndex) {
+		for _, part := range u.complete(p).GetParts() {
+			if a := part.Before; a.GetIndex() > max(u.at, v.AddedIndex) && cmp.Or(u.r.By, a.User) == a.User {
+				return a.Index
+			}
+		}
+	}
+	return 0
+}
+
+// restoreStep returns the step that brings back the version of a period as it was at a raft index.
+func (u *undoPlanner) restoreStep(p period, index uint64) *ompb.UndoStep {
+	step := &ompb.UndoStep{
+		Restore: &ompb.KeyToRestore{
+			Key: p.key, RemovedIndex: p.removed.index, RemovedOrdinal: p.removed.ordinal, DeletedId: u.r.DeletedId,
+		},
+		Version:      p.version,
+		CreatedLater: wasCurrent(p.version, p.removed) && p.version.CurrentSince > u.existed,
+	}
+	if r := u.removal(p); r != nil {
+		step.RemovedNs, step.RemovedBy = r.TimeNs, r.User
+	}
+	if p.version.Generation <= index {
+		return step
+	}
+	v := cmp.Or(u.complete(p), p.version)
+	if i := appendsAfter(v, index); i >= 0 && step.RemovedNs == 0 {
+		step.RemovedNs, step.RemovedBy = v.ModifiedNs, v.Parts[i].Before.User
+	}
+	step.Restore.AtIndex, step.Version = index, withoutAppends(v, index)
+	step.Version.Blocks, step.Version.Parts = nil, nil
+	return step
+}
+
+// read returns a past version without its blocks and parts. The version is empty after an error of the storage.
+func (u *undoPlanner) read(p pastVersion) period {
+	v := cmp.Or(table.Past.Brief(u.c.tx, p.row()), &ompb.KeyInfo{})
+	v.Blocks, v.Parts = nil, nil
+	return period{p, v}
+}
+
+// complete returns the version of a period with its blocks and parts, or nil after an error of the storage.
+func (u *undoPlanner) complete(p period) *ompb.KeyInfo {
+	if p.removed.index == 0 {
+		return table.Keys.Get(u.c.tx, table.ObjectKey(p.bucket, p.key))
+	}
+	return table.Past.Get(u.c.tx, p.row())
+}
+
+// removal returns the removal that has ended a period, or nil.
+func (u *undoPlanner) removal(p period) *ompb.Removal {
+	return table.Removals.Get(u.c.tx, p.removalRow())
+}

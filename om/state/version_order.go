@@ -1,0 +1,66 @@
+package state
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	enabled     = "Enabled" // versioning of a bucket; "" if it was never enabled
+	suspended   = "Suspended"
+	nullVersion = "null" // version id of the null version in requests and responses; rows use ""
+)
+
+// order is the place of a version among those of its key. No two versions have the same serial, so there is a free
+// place for any date. The zero order is before all versions.
+type order struct {
+	ns     int64
+	serial uint64
+}
+
+const orderSize = 16
+
+// orderOf returns the order of a version, or the zero order for nil.
+func orderOf(v *ompb.KeyInfo) order { return order{v.GetOrderNs(), v.GetSerial()} }
+
+func (o order) older(p order) bool { return o.ns < p.ns || (o.ns == p.ns && o.serial < p.serial) }
+
+func (o order) bytes() []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, orderSize), uint64(o.ns))
+	return binary.BigEndian.AppendUint64(b, o.serial)
+}
+
+func decodeOrder(b []byte) order {
+	return order{int64(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}
+}
+
+// versionID returns the id that om gives a version with this order. It contains a time in nanoseconds, so an id from
+// another cluster, or from before a restore, matches no version.
+func (o order) versionID() string { return hex.EncodeToString(o.bytes()) }
+
+// parseVersionID returns the order in an id, and false if the id does not have the form of versionID.
+func parseVersionID(id string) (order, bool) {
+	raw, err := hex.DecodeString(id)
+	if err != nil || len(raw) != orderSize || hex.EncodeToString(raw) != id {
+		return order{}, false
+	}
+	return decodeOrder(raw), true
+}
+
+// isVersionID reports whether id has the length of a version id: 32 characters here and on AWS, 36 on MinIO.
+func isVersionID(id string) bool { return len(id) == 2*orderSize || len(id) == 36 }
+
+// versionName returns the id of a version for responses.
+func versionName(v *ompb.KeyInfo) string { return cmp.Or(v.VersionId, nullVersion) }
+
+// sameVersion reports whether a and b are the same version, perhaps at different times. It is false if one is nil.
+func sameVersion(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Serial == b.Serial }
+
+// sameObject reports whether two versions have the content of the same upload and the same appends, for example
+// because an undo has made one from the other. It is false if one is nil.
+func sameObject(a, b *ompb.KeyInfo) bool {
+	return a != nil && b != nil && a.Origin == b.Origin && a.Size == b.Size && a.Etag == b.Etag
+}

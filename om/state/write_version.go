@@ -1,0 +1,115 @@
+package state
+
+import (
+	"cmp"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// write is a request to add a version or a delete marker to a key.
+type write struct {
+	version   *ompb.KeyInfo   // without dates
+	condition *ompb.Condition // about the current version
+	original  original
+	prepaid   amount // see edit
+	event     string
+}
+
+// original is what a copy from another store keeps of its original. Such copies may arrive in any order, because a
+// failed one is retried after later ones have succeeded, so they are ordered by their dates.
+type original struct {
+	id         string // a version id of the other store, or nullVersion; "": om chooses one
+	modifiedNs int64  // 0: now
+}
+
+// maxDate is the latest date of a copy, in the year 2116. It leaves room for any number of newer versions.
+const maxDate = 1 << 62
+
+// writeVersion dates a new version and adds it to its key, as PutObject does. Its blocks must have been checked.
+func (c *call) writeVersion(b *ompb.BucketInfo, w write) error {
+	v, why, date := w.version, c.cause(), w.original.modifiedNs
+	if why == byCopy && date == 0 { // it only claims to be a copy, and will have the status of an original
+		why = byClient
+	}
+	v.CreatedNs = cmp.Or(date, c.now())
+	v.ModifiedNs, v.Imported, v.Replicated = v.CreatedNs, v.Imported || date != 0, c.req.Replicated
+	if !v.DeleteMarker {
+		v.Retention = retentionFor(b, v.Retention, cmp.Or(date, c.latest()))
+	}
+	if w.condition != nil {
+		if err := checkCondition(w.condition, c.briefCurrent(b, v.Key)); err != nil {
+			return err
+		}
+	}
+	e, err := c.placeCopy(b, c.addNewest(b, v, w.event), w)
+	if err != nil {
+		return err
+	}
+	e.prepaid = w.prepaid
+	return c.change(b, why, e)
+}
+
+// addNewest returns the edit that makes v the newest version of its key. As in AWS, v gets an id if versioning is
+// enabled, and replaces the null version otherwise.
+func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit {
+	if b.Versioning == enabled {
+		return edit{new: v, getsID: true, event: event}
+	}
+	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
+}
+
+// placeCopy changes the edit of addNewest if the version is a copy from another store and the bucket keeps versions.
+// The copy then goes where its date belongs, and replaces the version that has its id.
+func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
+	id, date := w.original.id, w.original.modifiedNs
+	if date < 0 || date > maxDate {
+		return e, ozerr.New(ozerr.InvalidArgument, "the date of a copy must be between the years 1970 and 2116")
+	}
+	if err := checkForeignID(b, id); err != nil || b.Versioning != enabled {
+		return e, err
+	}
+	if e.byDate = date != 0; id == "" {
+		return e, nil
+	}
+	e.old, e.getsID = c.find(b, e.key(), id), false
+	if id != nullVersion {
+		e.new.VersionId = id
+	}
+	switch {
+	case date == 0 && id != nullVersion && c.replicatesVersions(b): // it would replace that version at the targets
+		return e, ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
+	case e.old != nil && w.condition.GetKeepVersions():
+		return e, ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
+	case e.old == nil && c.req.Replicated && c.deletionIsUnsent(b, e.key(), id):
+		return e, ozerr.New(ozerr.PreconditionFailed, "the version %s has just been deleted here", id)
+	}
+	return e, nil
+}
+
+// checkForeignID returns an error if a version of b cannot have this id of another store.
+func checkForeignID(b *ompb.BucketInfo, id string) error {
+	if id == "" || id == nullVersion {
+		return nil
+	}
+	if _, own := parseVersionID(id); own || !isVersionID(id) {
+		return ozerr.New(ozerr.InvalidArgument, "%.80q is not a version id of another store", id)
+	}
+	if b.Versioning != enabled {
+		return ozerr.New(ozerr.InvalidRequest,
+			"bucket %s does not keep versions, so they cannot have ids of another store", b.Name)
+	}
+	return nil
+}
+
+// newMarker returns a delete marker of the caller.
+func (c *call) newMarker(key string) *ompb.KeyInfo {
+	return &ompb.KeyInfo{Key: key, DeleteMarker: true, Owner: c.req.User, CreatedNs: c.now(), ModifiedNs: c.now()}
+}
+
+// asNewVersion turns a stored version into a new one with the same content and age, and returns it. It is the work of
+// a client then, which no import may delete.
+func asNewVersion(v *ompb.KeyInfo) *ompb.KeyInfo {
+	v.Serial, v.VersionId, v.Imported, v.Replicated = 0, "", false, false
+	return v
+}
