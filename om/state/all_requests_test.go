@@ -80,7 +80,7 @@ type trial struct {
 
 	seen    *storeView   // after the previous step
 	want    *expectation // for the end of this step
-	planned []func() // steps that come before any is drawn
+	planned []func()     // steps that come before any is drawn
 	uploads []*knownUpload
 	moments []int64 // times whose states are watched
 

@@ -170,7 +170,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		v.ModifiedNs = v.OrderNs
 	}
 	if e.getsID {
-		v.VersionId = orderOf(v).versionID()
+		v.VersionId = c.freeVersionID(b, v)
 	}
 }
 

@@ -89,9 +89,9 @@ func (c *call) makeCurrent(b *ompb.BucketInfo, v *ompb.KeyInfo, own bool) (edits
 func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	e := edit{old: marker}
 	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
-		// The null id and the ids of other stores can be taken by other versions. Only v can have the id of its order.
+		// Another version may have taken the id in the meantime.
 		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !sameVersion(holder, marker) {
-			v.VersionId = orderOf(v).versionID()
+			v.VersionId = c.freeVersionID(b, v)
 		}
 		e.new = v
 	}

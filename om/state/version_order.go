@@ -2,9 +2,11 @@ package state
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -40,6 +42,17 @@ func decodeOrder(b []byte) order {
 // versionID returns the id that om gives a version with this order. It contains a time in nanoseconds, so an id from
 // another cluster, or from before a restore, matches no version.
 func (o order) versionID() string { return hex.EncodeToString(o.bytes()) }
+
+// freeVersionID returns an id for v that no version of its key has. That is the id of its order, unless a copy from
+// another store has the other spelling of that id. Then v gets a random UUID.
+func (c *call) freeVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
+	id := orderOf(v).versionID()
+	if c.findExactly(b, v.Key, versionid.Dashed(id)) == nil {
+		return id
+	}
+	random := sha256.Sum256(append(orderOf(v).bytes(), c.req.Entropy...))
+	return versionid.Dashed(hex.EncodeToString(random[:orderSize]))
+}
 
 // parseVersionID returns the order in an id, and false if the id does not have the form of versionID.
 func parseVersionID(id string) (order, bool) {
