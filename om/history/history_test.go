@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,14 +31,22 @@ type rig struct {
 	wrong   bool
 	space   Room
 	blocks  uint64
+	behind  atomic.Int64 // by how many nanoseconds the clock of the log is behind
 }
 
 func (r *rig) Now() truetime.Reading { return r.reading }
 func (r *rig) Good() bool            { return !r.wrong }
 
 // newRig returns a rig with a window of a day, and the buckets "one" and "two".
-func newRig(t testing.TB) *rig {
-	r := &rig{t: t, node: nodetest.Open(t), reading: truetime.Certain(time.Now()), space: Room{Metadata: math.MaxUint64}}
+func newRig(t testing.TB) *rig { return newRigInThePast(t, 0) }
+
+// newRigInThePast is newRig with a log whose requests are dated earlier, until catchUp is called.
+func newRigInThePast(t testing.TB, ago time.Duration) *rig {
+	r := &rig{t: t, reading: truetime.Certain(time.Now()), space: Room{Metadata: math.MaxUint64}}
+	r.behind.Store(int64(ago))
+	r.node = nodetest.OpenWithClock(t, func() truetime.Reading {
+		return truetime.Certain(time.Now().Add(-time.Duration(r.behind.Load())))
+	})
 	r.Service = New(Config{Window: 24 * time.Hour, Settle: time.Hour}, zerolog.Nop(), r.node, r, func() Room { return r.space },
 		prometheus.NewRegistry())
 	r.change(&ompb.Request{Op: &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}}})
@@ -49,6 +58,8 @@ func newRig(t testing.TB) *rig {
 	r.work()
 	return r
 }
+
+func (r *rig) catchUp() { r.behind.Store(0) }
 
 func ref(bucket string) *ompb.BucketRef { return &ompb.BucketRef{Volume: "vol", Bucket: bucket} }
 
@@ -220,11 +231,10 @@ func TestUndoCanBeTakenBack(t *testing.T) {
 }
 
 func TestShortLivedVersionsGoFirst(t *testing.T) {
-	r := newRig(t)
+	r := newRigInThePast(t, 3*time.Hour)
 	r.churn("one", 1)
-	r.blocks++
-	r.change(ompb.New(&ompb.CommitKey{Ref: ref("one"), Key: "photo", Size: 100, ModifiedNs: time.Now().Add(-3 * time.Hour).UnixNano(),
-		Blocks: []*commonpb.Block{{Id: &commonpb.BlockID{Container: 1, Local: r.blocks}, BlockLength: 100, Length: 100}}}))
+	r.put("one", "photo")
+	r.catchUp()
 	index, _ := raftnode.Read(r.node, (*table.Txn).Index)
 	r.remove("one", "photo")
 	r.churn("one", 3)

@@ -94,10 +94,11 @@ func TestForkExpires(t *testing.T) {
 
 // An append and new tags do not make an object too young to count for a slow attack.
 func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
-	r := newRig(t)
+	r := newRigInThePast(t, 2*settled)
 	for i := range leastMassChange {
-		r.change(ompb.New(&ompb.CommitKey{Ref: ref("one"), Key: fmt.Sprint(i), ModifiedNs: time.Now().Add(-2 * settled).UnixNano()}))
+		r.change(ompb.New(&ompb.CommitKey{Ref: ref("one"), Key: fmt.Sprint(i)}))
 	}
+	r.catchUp()
 	r.change(ompb.New(&ompb.CreateSnapshot{Ref: ref("one"), Name: "nightly"}))
 	r.age()
 	for i := range uint64(leastMassChange) {

@@ -47,7 +47,7 @@ func scalar(f protoreflect.FieldDescriptor) protoreflect.Value {
 		return protoreflect.ValueOfBytes([]byte(f.Name()))
 	case protoreflect.EnumKind:
 		return protoreflect.ValueOfEnum(1)
-	case protoreflect.Int64Kind:
+	case protoreflect.Int64Kind, protoreflect.Sfixed64Kind:
 		return protoreflect.ValueOfInt64(int64(n))
 	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
 		return protoreflect.ValueOfUint32(uint32(n))

@@ -5,12 +5,20 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/truetime"
 )
 
 // Open returns a node that leads alone, with an empty state. It is closed when the test ends.
 func Open(t testing.TB) *raftnode.Node {
 	t.Helper()
+	return OpenWithClock(t, nil)
+}
+
+// OpenWithClock is Open with a clock that dates the logged requests.
+func OpenWithClock(t testing.TB, clock func() truetime.Reading) *raftnode.Node {
+	t.Helper()
 	c := raftnode.DefaultConfig()
+	c.Clock = clock
 	c.ID, c.Dir, c.Bootstrap = "om1", t.TempDir(), true
 	c.Peers = []raftnode.Peer{{ID: c.ID}}
 	c.SegmentBytes, c.MemTableSize = 4<<20, 4<<20
