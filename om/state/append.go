@@ -33,7 +33,7 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	p := &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt()}
 	p.Before = &ompb.BeforeAppend{
 		Index: c.index, User: c.actor(), Generation: k.Generation, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
-		Single: k.Appends == nil && len(k.Parts) == 0,
+		Origin: k.Origin, Single: k.Appends == nil && len(k.Parts) == 0,
 	}
 	if proto.Size(p) > maxPart {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums and the user name of an append are too long")
@@ -119,7 +119,7 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	}
 	before := k.Parts[n].Before
 	k.Generation, k.ModifiedNs, k.Etag = max(before.Generation, k.AddedIndex), before.ModifiedNs, before.Etag
-	k.Parts, k.Appends = k.Parts[:n], nil
+	k.Parts, k.Appends, k.Origin = k.Parts[:n], nil, before.Origin
 	switch {
 	case n == 0:
 		k.Checksums = nil

@@ -164,7 +164,8 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		v.OrderNs = v.ModifiedNs
 	}
 	if !e.byDate {
-		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1)
+		// After an append, the date of the newest version is later than its order.
+		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1, newest.GetModifiedNs()+1)
 	}
 	if why.replicates && c.replicatesVersions(b) { // targets sort versions by date, and must find the same order
 		v.ModifiedNs = v.OrderNs

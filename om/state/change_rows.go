@@ -105,7 +105,7 @@ func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	rows, row := rowOf(b, e.old)
 	if e.appended != nil {
-		e.new.Generation = c.index
+		e.new.Generation, e.new.Origin = c.index, c.nextIDs("version", 1)
 		c.addReference(referenceOf(b, e.new), e.appended.Blocks)
 		rows.Extend(c.tx, c.index, row, e.new, e.appended)
 		return

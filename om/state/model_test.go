@@ -22,12 +22,13 @@ type model struct {
 
 // mbucket has the versions of each key, the newest first. Keys without versions are not in the map.
 type mbucket struct {
-	versioning string
-	lock       bool
-	days       uint32 // of the default retention
-	keys       map[string][]*mversion
-	snapshots  int
-	copying    bool // it is a fork that is not complete
+	versioning    string
+	lock          bool
+	days          uint32 // of the default retention
+	keys          map[string][]*mversion
+	snapshots     int
+	copying       bool // it is a fork that is not complete
+	createdSecond int64
 }
 
 type mversion struct {

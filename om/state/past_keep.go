@@ -125,7 +125,7 @@ func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo,
 	r.Unlisted, r.ByUndo = v.DeleteMarker || !why.listed, why.undo
 	h := c.history(b)
 	c.putHistory(b.Id, h)
-	if !r.Overwritten && !why.undo {
+	if !r.Overwritten && why.listed {
 		c.noteDeletion(h)
 	}
 	switch {

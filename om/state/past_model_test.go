@@ -138,7 +138,8 @@ func (p *pastModel) remember(second int64) {
 	s := &mstate{p.m.index, second, map[*mbucket]*mbucket{}, map[*mbucket]map[string]*mversion{}}
 	for name, b := range p.truth.buckets {
 		if p.ids[b] == 0 {
-			p.ids[b], p.floor[b] = p.m.bucketInfo(name).Id, s.index // earlier times are refused
+			p.ids[b], p.floor[b] = p.m.bucketInfo(name).Id, s.index   // earlier times are refused
+			b.createdSecond = seconds(p.m.bucketInfo(name).CreatedNs) // it can be later than the date of its entry
 		}
 		s.buckets[b], s.current[b] = &mbucket{keys: map[string][]*mversion{}}, map[string]*mversion{}
 		for key, versions := range b.keys {
@@ -181,7 +182,8 @@ func (p *pastModel) points(b *mbucket) (points []point) {
 	}
 	for i, s := range p.states {
 		if i+1 < len(p.states) && p.states[i+1].second > s.second {
-			points = append(points, point{atTime(p.states[i+1].second*1e9 + 5), s, s.index >= p.floor[b]})
+			points = append(points, point{atTime(p.states[i+1].second*1e9 + 5), s,
+				s.index >= p.floor[b] && p.states[i+1].second > b.createdSecond})
 		}
 	}
 	return append(points, point{&ompb.At{}, p.states[len(p.states)-1], true})

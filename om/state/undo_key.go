@@ -101,7 +101,7 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 		}
 		return index > k.at && (user == k.r.By || byUndo)
 	}
-	next := k.cur
+	next, empty := k.cur, period{}
 	passesPeriod := func(retagged bool) bool {
 		if next.version == nil {
 			return true
@@ -112,9 +112,13 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 	for _, name := range slices.Backward(k.past) {
 		p := k.read(name)
 		if !wasCurrent(p.version, p.removed) {
+			empty = p
 			continue
 		}
 		r := k.removal(p)
+		if r.GetRetagged() && sameVersion(p.version, empty.version) && p.removed.index == empty.removed.index {
+			r = k.removal(empty) // the entry that gave the version new tags has also removed it
+		}
 		if !passesPeriod(r.GetRetagged() && sameVersion(p.version, next.version)) {
 			return first
 		}
@@ -164,15 +168,15 @@ func (k keyUndo) periodAt(index uint64) period {
 	return period{}
 }
 
-// lastUpload returns the last period of a deleted key, or one without a version if an undo has deleted the key. An old
-// version does not count if it only became current because newer ones were deleted.
+// lastUpload returns the last period of a deleted key, or one without a version if an administrator's undo has deleted
+// the key. An old version does not count if it only became current because newer ones were deleted.
 func (k keyUndo) lastUpload() period {
 	for _, name := range slices.Backward(k.past) {
 		p := k.read(name)
-		v := p.version
+		v, r := p.version, k.removal(p)
 		switch {
 		case !wasCurrent(v, p.removed):
-		case k.removal(p).GetByUndo() && !k.refill:
+		case r.GetByUndo() && r.GetUnlisted() && !k.refill:
 			return period{}
 		case v.CurrentSince == v.AddedIndex || v.CurrentSince <= k.existed:
 			return p
@@ -209,7 +213,7 @@ func (u *undoPlanner) restoreStep(p period, index uint64) *ompb.UndoStep {
 			Key: p.key, RemovedIndex: p.removed.index, RemovedOrdinal: p.removed.ordinal, DeletedId: u.r.DeletedId,
 		},
 		Version:      p.version,
-		CreatedLater: wasCurrent(p.version, p.removed) && p.version.CurrentSince > u.existed,
+		CreatedLater: wasCurrent(p.version, p.removed) && p.version.AddedIndex > u.existed,
 	}
 	if r := u.removal(p); r != nil {
 		step.RemovedNs, step.RemovedBy = r.TimeNs, r.User

@@ -157,7 +157,7 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 			u.endBefore(name)
 			return
 		}
-		step := u.restoreStep(p, cmp.Or(u.firstAppend(p), present)-1)
+		step := u.restoreStep(p, present)
 		step.Restore.Noncurrent, planned[p.version.Serial] = true, true
 		u.plan.Steps = append(u.plan.Steps, step)
 	}

@@ -59,26 +59,28 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	case r.Delete:
 		return c.change(b, why, edit{new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
 	case b.Versioning == "":
+		v = withoutAppends(v, cmp.Or(r.AtIndex, present))
 		// Backups and caches that have other content of the key compare dates.
 		renewed := cur != nil || c.hadOtherContent(b, r, v)
 		return c.change(b, why, edit{old: cur, new: c.restoredCopy(b, v, renewed), event: notification.CreatedCopy})
 	}
-	return c.change(b, why, c.makeCurrent(b, v, r.DeletedId == 0)...)
+	return c.change(b, why, c.makeCurrent(b, v, r)...)
 }
 
-// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. own is
-// false if the version comes from a deleted bucket.
-func (c *call) makeCurrent(b *ompb.BucketInfo, v *ompb.KeyInfo, own bool) (edits []edit) {
-	if own {
+// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. Appends are
+// cut only off a copy: a shortened version in the place of the whole one would keep a later undo from restoring that.
+func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
+	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
+	if r.DeletedId == 0 {
 		var marker *ompb.KeyInfo
 		top := c.newest(b, v.Key)
 		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
 			marker, top = latest(c.findByOrder(b, v.Key, orderOf(top))), c.nextOlder(b, top)
 		}
-		if orderOf(top).older(orderOf(v)) || sameObject(top, v) { // at most a delete marker hides the content
-			return c.putBack(b, v, marker)
+		if (orderOf(top).older(orderOf(v)) && sameObject(whole, v)) || sameObject(top, v) {
+			return c.putBack(b, whole, marker) // at most a delete marker hides the content
 		}
-		edits = c.putBack(b, proto.CloneOf(v), nil)
+		edits = c.putBack(b, whole, nil)
 	}
 	// The versions before the copy count as noncurrent from its date on, and lifecycle rules expire them.
 	return append(edits, edit{new: c.restoredCopy(b, v, true), getsID: true, event: notification.CreatedCopy})
@@ -164,5 +166,5 @@ func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo
 			return g.Uri == identity.AllUsers || g.Uri == identity.AuthenticatedUsers
 		})
 	}
-	return withoutAppends(v, cmp.Or(r.AtIndex, present))
+	return v
 }

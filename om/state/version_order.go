@@ -74,6 +74,4 @@ func sameVersion(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Ser
 
 // sameObject reports whether two versions have the content of the same upload and the same appends, for example
 // because an undo has made one from the other. It is false if one is nil.
-func sameObject(a, b *ompb.KeyInfo) bool {
-	return a != nil && b != nil && a.Origin == b.Origin && a.Size == b.Size && a.Etag == b.Etag
-}
+func sameObject(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Origin == b.Origin }

@@ -5687,7 +5687,7 @@ type KeyInfo struct {
 	// Order among the versions of the key: the date of a copy from another store, and otherwise a time after that of
 	// the newest version. The serial breaks ties.
 	OrderNs int64 `protobuf:"fixed64,24,opt,name=order_ns,json=orderNs,proto3" json:"order_ns,omitempty"`
-	// Content: the serial of the version of which a rename or an undo has made this one a copy; otherwise its own.
+	// Content: a number that om gives to each upload and each append. A rename and an undo keep it.
 	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
 	// itself keep them.
@@ -18462,6 +18462,7 @@ type BeforeAppend struct {
 	Etag          string                 `protobuf:"bytes,5,opt,name=etag,proto3" json:"etag,omitempty"`
 	Single        bool                   `protobuf:"varint,6,opt,name=single,proto3" json:"single,omitempty"` // it had no parts
 	User          string                 `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`      // who has appended, as in Removal
+	Origin        uint64                 `protobuf:"varint,8,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18536,6 +18537,13 @@ func (x *BeforeAppend) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *BeforeAppend) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
 }
 
 type ChangeTargets_Rules struct {
@@ -20343,7 +20351,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\voverwritten\x18\xd7\x03 \x01(\bR\voverwritten\x12\x1b\n" +
 	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\x12 \n" +
 	"\vadded_index\x18\xd9\x03 \x01(\x04R\n" +
-	"addedIndex\"\xa5\x01\n" +
+	"addedIndex\"\xbd\x01\n" +
 	"\fBeforeAppend\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
@@ -20353,7 +20361,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"modifiedNs\x12\x12\n" +
 	"\x04etag\x18\x05 \x01(\tR\x04etag\x12\x16\n" +
 	"\x06single\x18\x06 \x01(\bR\x06single\x12\x12\n" +
-	"\x04user\x18\a \x01(\tR\x04user:R\n" +
+	"\x04user\x18\a \x01(\tR\x04user\x12\x16\n" +
+	"\x06origin\x18\b \x01(\x04R\x06origin:R\n" +
 	"\toperation\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\v2\x13.ozone.om.OperationR\toperation:5\n" +
 	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18ц\x03 \x01(\rR\x05levelB-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
 
