@@ -29,6 +29,7 @@ type modelObject struct {
 	writer      string
 	restored    bool // by an undo
 	foreign     bool // of a deleted object: someone other than its writer has deleted it
+	since       int  // the step in which the key got it
 }
 
 // modelChange is a write or a deletion of a key, but not an append.
@@ -36,6 +37,7 @@ type modelChange struct {
 	step   int
 	user   string
 	before *modelObject // nil: the key was missing
+	undo   bool
 }
 
 type modelState map[string]modelObject
@@ -62,6 +64,7 @@ type historyModel struct {
 	step    int
 	suspect string // whose changes are undone separately
 	actor   string // of this step
+	undoing bool   // this step is an undo
 	buckets []*modelBucket
 	trace   []string
 }
@@ -85,7 +88,7 @@ func TestHistoryAgainstAModel(t *testing.T) {
 		m.undoChanges, m.undoChanges, m.undoSuspect, m.undoSuspect, m.forkBucket, m.purge, m.readSnapshot,
 	}
 	for m.step = 1; m.step <= steps && !t.Failed(); m.step++ {
-		m.actor = "root"
+		m.actor, m.undoing = "root", false
 		pick(m, operations)(pick(m, m.buckets))
 	}
 	if t.Failed() {
@@ -112,12 +115,12 @@ func (m *historyModel) set(b *modelBucket, key string, o *modelObject) {
 		b.changes = map[string][]modelChange{}
 	}
 	if old, ok := b.now[key]; ok {
-		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old})
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old, m.undoing})
 	} else if o != nil {
-		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil})
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil, m.undoing})
 	}
 	if o != nil {
-		b.now[key] = modelObject{content: o.content, write: o.write, stay: m.Int(), writer: m.actor, restored: o.write != m.step}
+		b.now[key] = modelObject{content: o.content, write: o.write, stay: m.Int(), writer: m.actor, restored: o.write != m.step, since: m.step}
 		return
 	}
 	if old, ok := b.now[key]; ok {
@@ -180,6 +183,7 @@ func (m *historyModel) undoChanges(b *modelBucket) {
 	if err := json.Unmarshal([]byte(answer), &page); err != nil || strings.Contains(answer, `"Error"`) {
 		m.Errorf("%v: %s", err, answer)
 	}
+	m.undoing = true
 	m.undoInModel(b, s, prefix, mode)
 	m.compare(b.name, "", b.now)
 	if page.Before != "" && m.IntN(3) == 0 {
@@ -216,38 +220,40 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 	s, key, mode := pick(m, b.snapshots), pick(m, []string{"b", "dir/c", "dir/d"}), pick(m, []string{"", "&exact"})
 	m.send("POST /"+b.name+"?ozone-undo="+s.name+"&prefix="+key+"&by="+m.suspect+mode, "")
 	now, exists := b.now[key]
-	log := b.changes[key]
-	switch found := m.foundBySuspect(b, key, s.step); {
-	case found != nil:
-		if o := m.withoutSuspectsAppends(*found, s.step); o.content != now.content {
-			m.set(b, key, &o)
-		}
-	case mode == "" || !exists:
-	case len(log) > 0 && log[len(log)-1].step > s.step && log[len(log)-1].user == m.suspect: // who found the key missing
-		if !s.purged {
-			m.set(b, key, nil)
-		}
+	log, last := b.changes[key], s.deleted[key]
+	m.undoing = true
+	switch found, remover, changed := m.foundBySuspect(b, key, s.step); {
+	case !changed:
+	case found == nil && exists && mode == "&exact":
+		m.set(b, key, nil)
+	case found == nil && !exists && mode == "" && last.foreign && log[len(log)-1].user == m.suspect:
+		m.set(b, key, &last)
+	case found == nil, exists && found.content == now.content:
+	case mode == "" && exists && found.stay == now.stay: // only an exact undo cuts off appends
+	case mode == "" && found.since > s.step && found.writer == remover: // a temporary key
 	default:
-		if o := m.withoutSuspectsAppends(now, s.step); o != now {
-			m.set(b, key, &o)
-		}
+		m.set(b, key, found)
 	}
 	m.compare(b.name, "", b.now)
 }
 
-// foundBySuspect returns what a key had before the suspect's last series of changes after a step, or nil. An undo that
-// has brought back what the suspect had written and deleted does not end the series.
-func (m *historyModel) foundBySuspect(b *modelBucket, key string, since int) (found *modelObject) {
-	log, after := b.changes[key], new(b.now[key])
-	for i := len(log) - 1; i >= 0 && log[i].step > since; i-- {
-		own := i >= 2 && log[i].before == nil && log[i-1].user == m.suspect && log[i-2].user == m.suspect &&
-			log[i-1].step > since && log[i-1].before.content == after.content
-		if log[i].user != m.suspect && !own {
-			break
+// foundBySuspect returns what a key had before the suspect's last series of changes after a step, who has removed that
+// object, and whether there is such a series. Undos do not end the series.
+func (m *historyModel) foundBySuspect(b *modelBucket, key string, since int) (found *modelObject, remover string, changed bool) {
+	log, o, user := b.changes[key], new(b.now[key]), ""
+	for i := len(log) - 1; ; i-- {
+		if o != nil {
+			if cut := m.withoutSuspectsAppends(*o, max(since, o.since)); cut != *o {
+				found, remover, changed = &cut, user, true
+			}
 		}
-		found, after = log[i].before, log[i].before
+		if i < 0 || log[i].step <= since || (log[i].user != m.suspect && !log[i].undo) {
+			return found, remover, changed
+		}
+		if o, user = log[i].before, log[i].user; user == m.suspect {
+			found, remover, changed = o, user, true
+		}
 	}
-	return found
 }
 
 // withoutSuspectsAppends ends an object before the suspect's first append after a step.

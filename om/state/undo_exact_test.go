@@ -302,7 +302,7 @@ func TestExactUndoAfterThinning(t *testing.T) {
 	m.thin("bkt", young)
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true, Exact: true}
 	m.undo(r)
-	m.wantKeys("bkt", nil, "junk 3", "old 1", "renamed 5", "work 4")
+	m.wantKeys("bkt", nil, "junk 3", "old 1", "renamed 65", "work 4")
 	r.By = "mallory"
 	m.undo(r)
 	m.wantKeys("bkt", nil, "old 1", "renamed 5", "work 4")

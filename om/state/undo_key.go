@@ -38,7 +38,8 @@ func (k keyUndo) step() *ompb.UndoStep {
 		return nil
 	case k.refillsLast || (want.version == nil && cur == nil && !k.r.Exact):
 		want, to = k.lastUpload(), present
-	case want.version == nil && k.r.Exact && cur != nil && k.plan.Incomplete && cur.WrittenIndex <= k.at:
+	case want.version == nil && k.r.Exact && k.r.By != "" && k.plan.Incomplete &&
+		cur != nil && cur.WrittenIndex <= k.at:
 		want = k.cur // it was only renamed or copied, and its original may be gone
 	}
 	if want.version == nil {
@@ -168,15 +169,16 @@ func (k keyUndo) periodAt(index uint64) period {
 	return period{}
 }
 
-// lastUpload returns the last period of a deleted key, or one without a version if an administrator's undo has deleted
-// the key. An old version does not count if it only became current because newer ones were deleted.
+// lastUpload returns the last period of a deleted key, or one without a version if an administrator's undo or another
+// user than PlanUndo.By has deleted the key. An old version does not count if it only became current because newer
+// ones were deleted.
 func (k keyUndo) lastUpload() period {
 	for _, name := range slices.Backward(k.past) {
 		p := k.read(name)
 		v, r := p.version, k.removal(p)
 		switch {
 		case !wasCurrent(v, p.removed):
-		case r.GetByUndo() && r.GetUnlisted() && !k.refill:
+		case r.GetByUndo() && r.GetUnlisted() && !k.refill, k.r.By != "" && r.GetUser() != k.r.By:
 			return period{}
 		case v.CurrentSince == v.AddedIndex || v.CurrentSince <= k.existed:
 			return p
