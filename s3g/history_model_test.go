@@ -224,6 +224,10 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 	m.undoing = true
 	switch found, remover, changed := m.foundBySuspect(b, key, s.step); {
 	case !changed:
+	case found == nil && exists && mode == "&exact" && s.purged && now.write <= s.step: // not the suspect's upload
+		if o := m.withoutSuspectsAppends(now, s.step); o != now {
+			m.set(b, key, &o)
+		}
 	case found == nil && exists && mode == "&exact":
 		m.set(b, key, nil)
 	case found == nil && !exists && mode == "" && last.foreign && log[len(log)-1].user == m.suspect:

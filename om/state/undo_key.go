@@ -180,11 +180,19 @@ func (k keyUndo) lastUpload() period {
 		case !wasCurrent(v, p.removed):
 		case r.GetByUndo() && r.GetUnlisted() && !k.refill, k.r.By != "" && r.GetUser() != k.r.By:
 			return period{}
-		case v.CurrentSince == v.AddedIndex || v.CurrentSince <= k.existed:
+		case v.CurrentSince == writtenAt(v) || v.CurrentSince <= k.existed:
 			return p
 		}
 	}
 	return period{}
+}
+
+// writtenAt returns the raft index at which an upload or an undo has given a version to its key.
+func writtenAt(v *ompb.KeyInfo) uint64 {
+	if v.ByUndo {
+		return v.CurrentSince
+	}
+	return v.AddedIndex
 }
 
 // noteTaken counts the key if a deleted bucket had other content there than the new one has.
@@ -215,7 +223,7 @@ func (u *undoPlanner) restoreStep(p period, index uint64) *ompb.UndoStep {
 			Key: p.key, RemovedIndex: p.removed.index, RemovedOrdinal: p.removed.ordinal, DeletedId: u.r.DeletedId,
 		},
 		Version:      p.version,
-		CreatedLater: wasCurrent(p.version, p.removed) && p.version.AddedIndex > u.existed,
+		CreatedLater: wasCurrent(p.version, p.removed) && writtenAt(p.version) > u.existed,
 	}
 	if r := u.removal(p); r != nil {
 		step.RemovedNs, step.RemovedBy = r.TimeNs, r.User
