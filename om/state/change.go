@@ -151,10 +151,11 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		return
 	}
 	c.beginPeriod(why, v)
+	v.AddedIndex = c.index
 	if v.Serial != 0 { // an undo puts it back
 		return
 	}
-	v.Serial, v.AddedIndex, v.Generation = c.nextIDs("version", 1), c.index, c.index
+	v.Serial, v.Generation = c.nextIDs("version", 1), c.index
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {
 		v.WrittenIndex, v.WrittenNs = c.index, c.latest()

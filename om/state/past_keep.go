@@ -97,12 +97,12 @@ func (c *call) snapshotsLoseTags(b *ompb.BucketInfo, e *edit) bool {
 // undo, would grant what has been revoked. Snapshots keep their tags.
 func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	h := c.history(b)
-	if h.Objects == 0 || (isCurrent(v) && v.CurrentSince == v.AddedIndex) { // no period of v has ended
+	if h.Objects == 0 || (isCurrent(v) && v.CurrentSince == v.AddedIndex && !v.ByUndo) { // no period of v has ended
 		return
 	}
 	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
-	for ok := it.Seek(table.PastKey(b.Id, v.Key, v.AddedIndex, 0)); ok; ok = it.Next() {
+	for ok := it.Seek(table.PastKey(b.Id, v.Key, v.WrittenIndex, 0)); ok; ok = it.Next() {
 		head, removed := table.Past.DecodeHead(it), lastPosition(it.Key())
 		if sameVersion(head, v) {
 			p := table.Past.Brief(c.tx, it.Key())

@@ -67,8 +67,8 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	return c.change(b, why, c.makeCurrent(b, v, r)...)
 }
 
-// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. Appends are
-// cut only off a copy: a shortened version in the place of the whole one would keep a later undo from restoring that.
+// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning.
+// Appends are cut only off a copy, because a shortened version would occupy the place of the whole one.
 func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
 	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
 	if r.DeletedId == 0 {
