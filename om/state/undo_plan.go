@@ -172,7 +172,8 @@ func (u *undoPlanner) isMissing(p period) bool {
 }
 
 // wouldHide reports whether v is a delete marker that would hide cur, an object that a user has brought back by
-// removing the marker. Only an exact undo removes objects.
+// removing the marker. Only an exact undo to a complete moment removes objects.
 func (u *undoPlanner) wouldHide(v, cur *ompb.KeyInfo) bool {
-	return v.DeleteMarker && !u.r.Exact && cur != nil && cur.CurrentSince <= u.began && orderOf(cur).older(orderOf(v))
+	removes := u.r.Exact && !u.plan.Incomplete
+	return v.DeleteMarker && !removes && cur != nil && cur.CurrentSince <= u.began && orderOf(cur).older(orderOf(v))
 }
