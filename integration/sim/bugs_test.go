@@ -17,7 +17,7 @@ import (
 var tryBugs = flag.Bool("sim.bugs", false, "let TestFindsBugs build and run the simulation with each deliberate bug")
 
 // findLimit is the real time in which the simulation must find a bug.
-const findLimit = 2 * time.Minute
+const findLimit = 5 * time.Minute
 
 var (
 	patchedFile = regexp.MustCompile(`(?m)^\+\+\+ b/(.*)$`)

@@ -62,12 +62,13 @@ type cluster struct {
 	began time.Time
 	admin *client.Client // on a machine without faults
 
-	oms           []string
-	adminKey      []byte            // nil: open mode
-	changeOM      func(*om.Config)  // nil: none
-	changeGateway func(*s3g.Config) // likewise
-	replicates    bool              // gateways that start send changes to targets
-	backup        backup.Config     // of the gateways
+	oms            []string
+	adminKey       []byte                 // nil: open mode
+	changeOM       func(*om.Config)       // nil: none
+	changeDatanode func(*datanode.Config) // likewise
+	changeGateway  func(*s3g.Config)      // likewise
+	replicates     bool                   // gateways that start send changes to targets
+	backup         backup.Config          // of the gateways
 
 	dirs    map[string]string // of the oms
 	disks   map[string]*disk  // of the datanodes
@@ -83,8 +84,8 @@ type process struct {
 	om      *om.Server   // nil for other servers
 }
 
-// newCluster starts all servers, and waits until they work.
-func newCluster(t *testing.T, seed uint64) *cluster {
+// newCluster starts all servers, and waits until they work. The changes are applied before.
+func newCluster(t *testing.T, seed uint64, changes ...func(*cluster)) *cluster {
 	c := &cluster{t: t, net: simnet.New(), rng: rand.New(rand.NewPCG(seed, 0)), root: testenv.FastTempDir(t),
 		began: time.Now(), oms: oms, dirs: map[string]string{}, disks: map[string]*disk{}, running: map[string]*process{}}
 	t.Cleanup(func() {
@@ -95,6 +96,9 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 		}
 		c.ending.Wait()
 	})
+	for _, change := range changes {
+		change(c)
+	}
 	c.admin = c.newClient("admin", oms...)
 	c.start(servers...)
 	c.await("the cluster has started", time.Minute, c.healthy)
@@ -208,6 +212,9 @@ func (c *cluster) startDatanode(name string, p *process) {
 	cfg.Network, cfg.Hostname, cfg.HTTPAddress = p.network, name, ""
 	cfg.Cluster, cfg.Leader, cfg.Nodes, cfg.Quarantine = leader, leader, nodes, retention
 	cfg.AdminKey = c.adminKey
+	if c.changeDatanode != nil {
+		c.changeDatanode(&cfg)
+	}
 	s, err := datanode.OpenOn(c.disks[name].fs(), cfg, all, c.log(name))
 	c.must(err)
 	p.failed, p.parts = s.Failed(), append(p.parts, s.Close)

@@ -12,21 +12,29 @@ import (
 // syncTime is how long a healthy disk takes for a sync. Without it, power would never fail during one.
 const syncTime = 4 * time.Millisecond
 
-// disk is the disk of a datanode. It can lose power, become slow, and hang.
+// disk is the disk of a datanode. It can lose power, become slow or full, and hang.
 type disk struct {
 	files *vfstest.Mem
 
 	mu      sync.Mutex
-	slow    time.Duration // added to each sync
-	hanging chan struct{} // closed when the disk responds again; nil: it responds
+	slow    time.Duration         // added to each sync
+	hanging chan struct{}         // closed when the disk responds again; nil: it responds
+	trap    func(vfstest.Op) bool // see hangAt
+	filled  bool                  // see leaveFree
 }
 
-func newDisk() *disk { return &disk{files: vfstest.NewMem(1 << 40)} }
+// diskSize is the capacity of a disk, in bytes.
+const diskSize = 1 << 40
+
+func newDisk() *disk { return &disk{files: vfstest.NewMem(diskSize)} }
 
 // fs returns the file system for a datanode.
 func (d *disk) fs() vfs.FS {
 	return vfstest.NewFault(d.files, func(op vfstest.Op) error {
 		d.mu.Lock()
+		if d.trap != nil && d.hanging == nil && d.trap(op) {
+			d.trap, d.hanging = nil, make(chan struct{})
+		}
 		slow, hanging := d.slow, d.hanging
 		d.mu.Unlock()
 		if hanging != nil && op.Kind != vfstest.OpClose {
@@ -41,7 +49,7 @@ func (d *disk) fs() vfs.FS {
 
 // afterPowerLoss returns a copy that has what was synced, and a random part of the rest.
 func (d *disk) afterPowerLoss(seed uint64) *disk {
-	return &disk{files: d.files.Crash(rand.New(rand.NewPCG(seed, 0)))}
+	return &disk{files: d.files.Crash(rand.New(rand.NewPCG(seed, 0))), filled: d.filled}
 }
 
 func (d *disk) slowDown(by time.Duration) {
@@ -58,7 +66,31 @@ func (d *disk) hang() {
 	}
 }
 
+// hangAt makes the disk hang before the first operation for which trap returns true.
+func (d *disk) hangAt(trap func(vfstest.Op) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.trap = trap
+}
+
+// leaveFree makes the disk so small that only this many bytes are free.
+func (d *disk) leaveFree(bytes int64) {
+	usage, _ := d.files.Usage("/") // the root always exists
+	d.files.SetCapacity(int64(usage.Capacity-usage.Free) + bytes)
+	d.filled = true
+}
+
+// heal ends all faults of the disk.
 func (d *disk) heal() {
+	if d.filled {
+		d.files.SetCapacity(diskSize)
+		d.filled = false
+	}
+	d.resume()
+}
+
+// resume makes a slow or hanging disk respond again.
+func (d *disk) resume() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.hanging != nil {

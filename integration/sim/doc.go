@@ -3,9 +3,17 @@
 // The oms, datanodes and gateways are the real ones, with their default timeouts. The clock jumps ahead whenever every
 // goroutine is waiting (testing/synctest), so an hour with several hundred faults takes a minute or two.
 //
-// TestFaults runs the clients of the packages lin and chaos, and one that undoes deletions, while the faults of
-// faults_test.go strike one after the other. TestWhoMayWrite does the same to the disks of one machine. The other
-// tests are scenarios about recoveries and restores.
+// TestFaults runs episodes of about twenty simulated minutes, each with a new cluster. The clients are those of the
+// packages lin and chaos, one that undoes deletions, and one whose keys rest once they are written (stories_test.go).
+//
+//  1. A fault is aimed at each critical step (steps_test.go). The episode fails if a step's count of faults is zero.
+//  2. The faults of faults_test.go strike in a random order. With an odd seed, a recovery or a restore follows.
+//  3. The disks become full.
+//  4. The cluster rests for longer than every grace period (rest_test.go).
+//  5. The audit reads everything.
+//
+// TestWhoMayWrite lets faults strike the disks of one machine. The other tests are scenarios about recoveries and
+// restores.
 //
 // # What is not simulated
 //
@@ -14,7 +22,7 @@
 //   - A paused server neither sends, receives nor uses its disk, but its timers go on. The tests of lin and chaos
 //     stop real processes.
 //   - All servers have the same clock.
-//   - TestFaults uses neither secure mode nor object lock. TestStolenKey and chaos.TestSecureChaos use the first.
+//   - TestFaults does not use secure mode. TestStolenKey and chaos.TestSecureChaos do.
 //
 // # Repeating a failure
 //

@@ -15,22 +15,24 @@ import (
 	"github.com/minio/minio-go/v7/pkg/sse"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/integration/chaos"
 	"github.com/mini-ozone/mini-ozone/integration/lin"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om"
 )
 
 var (
 	firstSeed = flag.Uint64("sim.seed", 0, "the seed of the first episode; 0 draws one")
-	episodes  = flag.Int("sim.episodes", testenv.Cases(6), "how many episodes of ten simulated minutes TestFaults runs")
+	episodes  = flag.Int("sim.episodes", testenv.Cases(4), "how many episodes TestFaults runs")
 	onlyFault = flag.String("sim.fault", "", "use only the faults whose names contain this text")
 )
 
 const (
-	// episodeLength is the simulated time for which faults strike one cluster.
-	episodeLength = 10 * time.Minute
+	// faultsLength is the simulated time for which random faults strike one cluster.
+	faultsLength = 5 * time.Minute
 	// recoveryLimit is the time in which the cluster must work again after a fault.
 	recoveryLimit = time.Minute
 	// repairLimit is the time in which all data must have all their copies again. A datanode is dead after two minutes.
@@ -72,7 +74,9 @@ type episode struct {
 	shared *lin.Load       // clients that compete for a few small objects
 	own    *chaos.Workload // clients with keys of their own, and objects of several blocks that are written as stripes
 	undo   *undoClient
+	ledger *ledger // of the clients whose keys rest
 	pace   pace
+	hits   map[string]int // how many faults have struck inside each critical step
 }
 
 // runEpisode returns the history of the shared keys.
@@ -86,15 +90,29 @@ func runEpisode(t *testing.T, seed uint64) *lin.History {
 	clients.Go(func() { e.shared.Run(ctx) })
 	clients.Go(func() { e.own.Run(ctx) })
 	clients.Go(func() { e.undo.run(ctx) })
+	storyteller := e.newStoryteller()
+	clients.Go(func() { storyteller.run(ctx) })
+	for _, s := range steps {
+		e.aimAt(s)
+	}
 	struck := e.strikeFaults()
+	if seed%2 == 1 && !t.Failed() {
+		e.strike(disasters[e.rng.IntN(len(disasters))])
+		time.Sleep(10 * time.Second)
+	}
 	stop()
 	clients.Wait()
-	e.note("%d faults; %s", struck, e.audit())
+	if e.aimAt(fullDisks); !t.Failed() {
+		e.rest()
+	}
+	e.note("%d random faults; inside critical steps: %v; %s", struck, e.hits, e.audit())
 	return e.shared.History
 }
 
 func newEpisode(t *testing.T, seed uint64) *episode {
-	e := &episode{cluster: newCluster(t, seed), pace: pace{hurry: make(chan struct{})}}
+	e := &episode{cluster: newCluster(t, seed, setEpisodeSizes), pace: pace{hurry: make(chan struct{})},
+		hits: map[string]int{}}
+	e.createStoryBuckets()
 	e.createSharedBucket(seed)
 	e.createBucket(chaos.Bucket, "rs-2-2-1024k", 0)
 	e.createBucket(undoBucket, "", 24*time.Hour)
@@ -106,12 +124,19 @@ func newEpisode(t *testing.T, seed uint64) *episode {
 	e.shared = lin.NewLoad(seed, "shared", urls, 2, network.Dial)
 	e.shared.Think, e.shared.Races = e.pace.think, 5
 	e.undo = newUndoClient(t, seed, network)
+	e.ledger = &ledger{t: t, http: e.undo.http}
 	var err error
 	cfg := chaos.Config{Dir: e.root, Seed: seed, Clients: 2, Rate: 1, Log: t.Errorf}
 	e.own, err = chaos.NewWorkload(cfg, network, endpoints, addresses(oms, "9862"))
 	e.must(err)
 	t.Cleanup(func() { e.must(e.own.Close()) })
 	return e
+}
+
+// setEpisodeSizes gives blocks several stripes, and lets datanodes rewrite containers with few dead bytes.
+func setEpisodeSizes(c *cluster) {
+	c.changeOM = func(cfg *om.Config) { cfg.Blocks.BlockSize = blockSize }
+	c.changeDatanode = func(cfg *datanode.Config) { cfg.Compact.MinDead = 256 << 10 }
 }
 
 // createSharedBucket creates the bucket of the shared keys. Depending on the seed it is plain, encrypts by default, or
@@ -140,11 +165,10 @@ func (c *cluster) createBucket(name, scheme string, undoWindow time.Duration) {
 	c.must(err)
 }
 
-// strikeFaults goes through all faults in a random order, again and again, and ends with a disaster. It returns how
-// many have struck.
+// strikeFaults goes through all faults in a random order, again and again. It returns how many have struck.
 func (e *episode) strikeFaults() (struck int) {
 	var next []int
-	for end := time.Now().Add(episodeLength); time.Now().Before(end) && !e.t.Failed(); next = next[1:] {
+	for end := time.Now().Add(faultsLength); time.Now().Before(end) && !e.t.Failed(); next = next[1:] {
 		if len(next) == 0 {
 			next = e.rng.Perm(len(faults))
 		}
@@ -153,9 +177,7 @@ func (e *episode) strikeFaults() (struck int) {
 			struck++
 		}
 	}
-	e.strike(disasters[e.rng.IntN(len(disasters))])
-	time.Sleep(10 * time.Second)
-	return struck + 1
+	return struck
 }
 
 // strike causes a fault, ends it, and waits until the cluster works again.
@@ -168,6 +190,10 @@ func (e *episode) strike(f fault) {
 	e.await("the cluster works again", recoveryLimit, e.healthy)
 	if problems := e.shared.Problems(); len(problems) > 0 {
 		e.t.Errorf("VIOLATION: %s", strings.Join(problems, "\n"))
+	}
+	gaps, _ := e.own.UnnoticedGaps(e.ctx()) // after an error, the next fault's check looks again
+	for _, gap := range gaps {
+		e.t.Errorf("VIOLATION: %s", gap)
 	}
 }
 
@@ -183,6 +209,7 @@ func (e *episode) audit() string {
 	reading, cancelReading := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancelReading()
 	e.must(e.shared.FinalReads(reading))
+	facts := e.ledger.audit()
 	e.await("all data are redundant", repairLimit, e.redundant)
 	own, err := e.own.Audit(ctx)
 	e.must(err)
@@ -191,7 +218,7 @@ func (e *episode) audit() string {
 	if shared < 500 {
 		e.t.Errorf("the episode proves nothing: only %d requests for the shared keys were answered", shared)
 	}
-	return fmt.Sprintf("shared keys: %d responses; own keys: %s; %d undos", shared, own, undone)
+	return fmt.Sprintf("shared keys: %d responses; own keys: %s; %d undos; %d facts", shared, own, undone, facts)
 }
 
 // pace makes the clients of the shared keys slow, except around the moments at which a fault begins or ends. Their

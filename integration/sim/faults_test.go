@@ -91,6 +91,16 @@ var faults = []fault{
 			e.net.Reset(leader, gateway)
 		}
 	}},
+	{"the gateways lose the oms and a datanode, and go on with the blocks that they have leased", func(e *episode) {
+		lost := append(e.some(datanodes, 1), oms...)
+		e.rush()
+		for _, gateway := range gateways {
+			for _, name := range lost {
+				e.net.Reject(gateway, name)
+			}
+		}
+		time.Sleep(4*time.Second + e.upTo(6*time.Second))
+	}},
 	{"a server is paused", func(e *episode) {
 		name := e.any(servers)
 		e.net.Unplug(name)
@@ -118,8 +128,8 @@ var faults = []fault{
 	{"the gateways reach only one datanode, which then loses its disk", loseOnlyReachableDatanode},
 }
 
-// disasters lose the majority of the oms. One of them strikes at the end of each episode, because the containers that
-// exist at a recovery are never encoded.
+// disasters lose the majority of the oms. One of them is the last random fault of every second episode, because the
+// containers that exist at a recovery are never encoded. The other episodes show what a recovery would hide.
 var disasters = []fault{
 	{"two oms are lost, and the one with the newest log is recovered", func(e *episode) {
 		e.rush()

@@ -81,7 +81,7 @@ func trials() []trial {
 		{name: "outage", what: "the target of a replication is gone for a simulated day", want: "catches up",
 			args: []string{"-run", "^TestTargetIsGoneForLong$", "./integration/sim", "-sim.outage=24h"}, say: `--- FAIL`},
 		{name: "sim", what: "a simulated week of all faults", want: "0 violations",
-			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=1008"}, say: `--- FAIL`},
+			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=504"}, say: `--- FAIL`},
 	}
 }
 
