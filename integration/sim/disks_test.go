@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/local/disks"
 )
 
@@ -169,7 +170,7 @@ func (m *machine) strike() {
 // Whenever it accepts a write, it must have all earlier ones. With all disks it must accept writes.
 func TestWhoMayWrite(t *testing.T) {
 	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
-	for seed := first; seed < first+uint64(*episodes); seed++ {
+	for seed := first; seed < first+uint64(max(*episodes, testenv.Cases(6))); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMachine(t, seed, []int{4, 2, 6, 4, 3, 5}[seed%6])

@@ -26,9 +26,13 @@ type step struct {
 // first.
 var steps = []step{
 	{"an upload is between two stripes", func(e *episode) bool { return e.interruptUploads(stripedBucket, 3) }},
-	{"an upload is between two chunks of its replicas", func(e *episode) bool { return e.interruptUploads(replicasBucket, 1) }},
+	{"an upload is between two chunks of its replicas", func(e *episode) bool {
+		return e.interruptUploads(replicasBucket, 1)
+	}},
 	{"a deleted object is half downloaded", (*episode).interruptDownload},
-	{"a datanode has written a block and not synced it", func(e *episode) bool { return e.interruptAt(vfstest.OpSync, isLog) }},
+	{"a datanode has written a block and not synced it", func(e *episode) bool {
+		return e.interruptAt(vfstest.OpSync, isLog)
+	}},
 	{"a datanode that is being decommissioned hands over a container", (*episode).interruptDecommissioning},
 	{"the balancer moves a container", (*episode).interruptBalancer},
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // storyteller is a client that tells stories. A story is a few requests about new keys, which then rest until the
-// audit. A story ends early if the outcome of a change is unknown, and establishes no fact about the keys of that change.
+// audit. A story ends early if the outcome of a change is unknown, and establishes no fact about its keys.
 type storyteller struct {
 	*ledger
 	rng  *rand.Rand
@@ -44,7 +44,8 @@ func (e *episode) createStoryBuckets() {
 	_, err := e.admin.CreateBucket(e.ctx(),
 		client.CreateBucketOptions{Volume: "s3v", Bucket: lockedBucket, S3: true, ObjectLock: true})
 	e.must(err)
-	_, err = e.admin.SetBucket(e.ctx(), client.S3Bucket(lockedBucket), client.BucketChange{UndoWindow: new(time.Duration)}, "")
+	_, err = e.admin.SetBucket(e.ctx(), client.S3Bucket(lockedBucket),
+		client.BucketChange{UndoWindow: new(time.Duration)}, "")
 	e.must(err)
 	e.must(e.s3().SetBucketLifecycle(e.ctx(), lockedBucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{{
 		ID: "old versions", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: "expiring/"},
@@ -161,7 +162,8 @@ func (s *storyteller) appendAndRename() {
 		}
 		body = append(body, more...)
 	}
-	if s.change("PUT", to, s.newBody()).ok() && s.change("PUT", to+"?renameObject", nil, "X-Amz-Rename-Source", path).ok() {
+	if s.change("PUT", to, s.newBody()).ok() &&
+		s.change("PUT", to+"?renameObject", nil, "X-Amz-Rename-Source", path).ok() {
 		s.establish(path, absent)
 		s.establish(to, summary(body))
 	}
