@@ -260,8 +260,13 @@ func (c *cluster) startGateway(name string, p *process) {
 
 // newClient returns a client like that of the command line, on a machine of its own.
 func (c *cluster) newClient(machine string, to ...string) *client.Client {
+	return c.newClientOf(machine, to, false)
+}
+
+// newClientOf returns a client of the named oms. That of a server follows only the majority of them.
+func (c *cluster) newClientOf(machine string, to []string, server bool) *client.Client {
 	p := &process{network: c.net.Process(machine)}
-	leader, nodes := c.connect(p, machine, to, false)
+	leader, nodes := c.connect(p, machine, to, server)
 	cl := client.New(leader, nodes, client.DefaultConfig())
 	c.t.Cleanup(func() { _ = errors.Join(cl.Close(), p.parts.Close()) })
 	return cl

@@ -124,7 +124,7 @@ func newEpisode(t *testing.T, seed uint64) *episode {
 	e.shared = lin.NewLoad(seed, "shared", urls, 2, network.Dial)
 	e.shared.Think, e.shared.Races = e.pace.think, 5
 	e.undo = newUndoClient(t, seed, network)
-	e.ledger = &ledger{t: t, http: e.undo.http}
+	e.ledger = &ledger{t: t, http: e.undo.http, store: e.newClientOf("users", oms, true)}
 	var err error
 	cfg := chaos.Config{Dir: e.root, Seed: seed, Clients: 2, Rate: 1, Log: t.Errorf}
 	e.own, err = chaos.NewWorkload(cfg, network, endpoints, addresses(oms, "9862"))

@@ -9,13 +9,16 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/client"
 )
 
 // ledger sends S3 requests, and keeps the facts that their responses have established for good. It is safe for
 // concurrent use.
 type ledger struct {
-	t    *testing.T
-	http *http.Client
+	t     *testing.T
+	http  *http.Client
+	store *client.Client // for what S3 has no request for
 
 	mu    sync.Mutex
 	facts []fact
@@ -114,7 +117,8 @@ func (l *ledger) established() []fact {
 func (l *ledger) audit() int {
 	facts := l.established()
 	for _, f := range facts {
-		if !l.check(f) && !l.check(f) { // the first request may meet a connection that a fault has broken
+		answered := l.check(f)
+		if !answered && !l.check(f) { // the first request may meet a connection that a fault has broken
 			l.t.Errorf("VIOLATION: %s cannot be read, and should be %s", f.path, f.content)
 		}
 		if l.t.Failed() {

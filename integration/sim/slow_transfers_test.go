@@ -47,6 +47,7 @@ func (s *storyteller) uploadSlowly(bucket string, halfway func()) {
 	}}, len(body))
 	if r.ok() {
 		s.establish(path, summary(body))
+		s.readRange(path, body)
 	} else if !r.failed() {
 		s.t.Errorf("VIOLATION: the slow PUT of %s is answered with %d %.300s", path, r.status, r.body)
 	}
@@ -84,7 +85,8 @@ func (d *download) read(pause func(done int)) error {
 	defer r.Close()
 	got, err := io.ReadAll(&slowReader{from: r, pause: pause})
 	if !bytes.HasPrefix(d.body, got) || (err == nil && len(got) != len(d.body)) {
-		d.e.t.Errorf("VIOLATION: the download of %s returns %s instead of %s", d.object.Key, summary(got), summary(d.body))
+		d.e.t.Errorf("VIOLATION: the download of %s returns %s instead of %s", d.object.Key,
+			summary(got), summary(d.body))
 	}
 	return err
 }

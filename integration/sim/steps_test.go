@@ -176,6 +176,7 @@ func (e *episode) nodes() (nodes []client.NodeInfo) {
 // interruptDecommissioning decommissions a datanode, and throws its disk away as soon as om allows that. All data must
 // then be redundant without it.
 func (e *episode) interruptDecommissioning() bool {
+	e.await("all data are redundant", repairLimit, e.redundant) // so the next new replica is no repair
 	node := e.nodes()[0]
 	e.await("the decommissioning begins", recoveryLimit, func() error {
 		return e.admin.SetNodeState(e.ctx(), node.ID, string(ompb.Decommissioning), time.Time{})

@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
@@ -20,6 +22,7 @@ import (
 const (
 	stripedBucket  = "striped"
 	replicasBucket = "replicas"
+	snapshotBucket = "snapshots"
 	lockedBucket   = "locked" // has versions and object lock; a rule deletes the noncurrent versions below expiring/
 )
 
@@ -35,12 +38,13 @@ type storyteller struct {
 var stories = []func(*storyteller){
 	(*storyteller).shareBlocks, (*storyteller).shareBlocks, (*storyteller).assemble, (*storyteller).appendAndRename,
 	(*storyteller).changeVersions, (*storyteller).changeVersions, (*storyteller).outliveLifecycle,
-	(*storyteller).lookBack,
+	(*storyteller).snapshotAndFork, (*storyteller).lookBack,
 }
 
 func (e *episode) createStoryBuckets() {
 	e.createBucket(stripedBucket, "rs-2-2-1024k", 0)
 	e.createBucket(replicasBucket, "", 0)
+	e.createBucket(snapshotBucket, "", 0)
 	_, err := e.admin.CreateBucket(e.ctx(),
 		client.CreateBucketOptions{Volume: "s3v", Bucket: lockedBucket, S3: true, ObjectLock: true})
 	e.must(err)
@@ -55,7 +59,8 @@ func (e *episode) createStoryBuckets() {
 
 func (e *episode) newStoryteller() *storyteller {
 	id := e.rng.Uint64()
-	return &storyteller{ledger: e.ledger, rng: rand.New(rand.NewPCG(id, 0)), name: strconv.FormatUint(id, 36)}
+	return &storyteller{ledger: e.ledger, rng: rand.New(rand.NewPCG(id, 0)),
+		name: strconv.FormatUint(id, 36)}
 }
 
 // run tells stories until ctx ends.
@@ -148,6 +153,7 @@ func (s *storyteller) assemble() {
 		"</CompleteMultipartUpload>", etag[1])
 	if s.change("POST", upload, parts).ok() {
 		s.establish(path, summary(body[from:]))
+		s.readRange(path, body[from:])
 	}
 }
 
@@ -166,6 +172,45 @@ func (s *storyteller) appendAndRename() {
 		s.change("PUT", to+"?renameObject", nil, "X-Amz-Rename-Source", path).ok() {
 		s.establish(path, absent)
 		s.establish(to, summary(body))
+		s.readRange(to, body)
+	}
+}
+
+// snapshotAndFork discards a key that a snapshot shows. The snapshot and a fork of it must keep the object, and must
+// not show a key that was written later.
+func (s *storyteller) snapshotAndFork() {
+	path, later, body := s.newPath(snapshotBucket), s.newPath(snapshotBucket), s.newBody()
+	name := fmt.Sprintf("at-%s-%d", s.name, s.keys)
+	if !s.change("PUT", path, body).ok() {
+		return
+	}
+	ctx := client.WithCaller(context.Background(), "anonymous")
+	if _, err := s.store.CreateSnapshot(ctx, client.S3Bucket(snapshotBucket), name, client.Moment{}); err != nil {
+		return
+	}
+	// Before a restore the gateways are killed. So if this write succeeds, the backup has the snapshot.
+	if !s.change("PUT", later, s.newBody()).ok() {
+		return
+	}
+	s.discard(path)
+	folders := []string{snapshotBucket + "/.snapshot/" + name}
+	if s.rng.IntN(2) == 0 && s.change("PUT", "/"+name, nil, "X-Amz-Fork-Source", snapshotBucket+"@"+name).ok() {
+		folders = append(folders, name)
+	}
+	for _, folder := range folders {
+		s.establish(strings.Replace(path, snapshotBucket, folder, 1), summary(body))
+		s.establish(strings.Replace(later, snapshotBucket, folder, 1), absent)
+	}
+}
+
+// readRange reads a random range of an object.
+func (s *storyteller) readRange(path string, body []byte) {
+	from := s.rng.IntN(len(body))
+	to := from + s.rng.IntN(len(body)-from)
+	r := s.send("GET", path, nil, 0, "Range", fmt.Sprintf("bytes=%d-%d", from, to))
+	if !r.failed() && !bytes.Equal(r.body, body[from:to+1]) {
+		s.t.Errorf("VIOLATION: the bytes %d-%d of %s are answered with %d and %s", from, to, path, r.status,
+			summary(r.body))
 	}
 }
 

@@ -3,7 +3,9 @@ package sim
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -40,11 +42,29 @@ func (s *storyteller) changeVersions() {
 		}
 		s.check(fact{path, current})
 	}
+	s.listVersions(path, versions)
 	s.establish(path, current)
 	for _, v := range versions {
 		if v.content != absent {
 			s.establish(path+"?versionId="+v.id, v.content)
 		}
+	}
+}
+
+var listedVersion = regexp.MustCompile(`<VersionId>([^<]+)<`)
+
+// listVersions checks that a listing has exactly the versions of the newest key, the newest version first.
+func (s *storyteller) listVersions(path string, versions []keyVersion) {
+	r := s.send("GET", "/"+lockedBucket+"?versions&prefix="+strings.TrimPrefix(path, "/"+lockedBucket+"/"), nil, 0)
+	var got, want []string
+	for _, match := range listedVersion.FindAllSubmatch(r.body, -1) {
+		got = append(got, string(match[1]))
+	}
+	for _, v := range slices.Backward(versions) {
+		want = append(want, v.id)
+	}
+	if !r.failed() && !slices.Equal(got, want) {
+		s.t.Errorf("VIOLATION: the versions of %s are listed with %d as %q instead of %q", path, r.status, got, want)
 	}
 }
 
