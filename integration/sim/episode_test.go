@@ -31,8 +31,6 @@ var (
 )
 
 const (
-	// faultsLength is the simulated time for which random faults strike one cluster.
-	faultsLength = 5 * time.Minute
 	// recoveryLimit is the time in which the cluster must work again after a fault.
 	recoveryLimit = time.Minute
 	// repairLimit is the time in which all data must have all their copies again. A datanode is dead after two minutes.
@@ -165,10 +163,12 @@ func (c *cluster) createBucket(name, scheme string, undoWindow time.Duration) {
 	c.must(err)
 }
 
-// strikeFaults goes through all faults in a random order, again and again. It returns how many have struck.
+// strikeFaults goes through all faults in a random order, again and again for five minutes, or two under the race
+// detector. It returns how many have struck.
 func (e *episode) strikeFaults() (struck int) {
 	var next []int
-	for end := time.Now().Add(faultsLength); time.Now().Before(end) && !e.t.Failed(); next = next[1:] {
+	length := time.Duration(max(2, testenv.Cases(5))) * time.Minute
+	for end := time.Now().Add(length); time.Now().Before(end) && !e.t.Failed(); next = next[1:] {
 		if len(next) == 0 {
 			next = e.rng.Perm(len(faults))
 		}
