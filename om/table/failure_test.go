@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
 func verifyingLater() Options {
@@ -266,6 +268,39 @@ func TestDamageIsNotExported(t *testing.T) {
 	view := db.View()
 	defer view.Discard()
 	if err := view.Export(io.Discard); !errors.Is(err, ErrCorrupt) {
+		t.Error(err)
+	}
+}
+
+// TestCloseWithoutAFlush: the memtable cannot be written to a table. Close returns all the same, and no row is lost.
+func TestCloseWithoutAFlush(t *testing.T) {
+	dir := t.TempDir()
+	db, err := badger.OpenManaged(badgerOptions(dir, Options{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := db.NewTransactionAt(0, true)
+	if err := errors.Join(write.Set([]byte("key"), []byte("value")), write.CommitAt(1, nil)); err != nil {
+		t.Fatal(err)
+	}
+	moved := filepath.Join(t.TempDir(), "moved")
+	if err := os.Rename(dir, moved); err != nil { // no file can be created at the old path
+		t.Fatal(err)
+	}
+	closed := make(chan error, 1)
+	go func() { closed <- db.Close() }()
+	select {
+	case <-closed:
+	case <-time.After(time.Minute):
+		t.Fatal("Close does not return")
+	}
+	if db, err = badger.OpenManaged(badgerOptions(moved, Options{})); err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	read := db.NewTransactionAt(1, false)
+	defer read.Discard()
+	if _, err := read.Get([]byte("key")); err != nil {
 		t.Error(err)
 	}
 }
