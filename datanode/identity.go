@@ -75,6 +75,19 @@ func identify(fsys vfs.FS, dirs []string, timeout time.Duration, log zerolog.Log
 	return id, nil
 }
 
+// recognise reads the files of directories that are read-only. It needs no lock, because nobody can change them.
+func recognise(fsys vfs.FS, dirs []string, log zerolog.Logger) (*identity, error) {
+	id := &identity{fs: fsys, log: log, dirs: dirs}
+	for _, dir := range dirs {
+		if isNew, err := id.examine(dir); err != nil {
+			return nil, err
+		} else if isNew {
+			return nil, refused(dir, "it is read-only, and has no %s", nodeFile)
+		}
+	}
+	return id, nil
+}
+
 // watch ends the process when another disk is mounted over a directory in use.
 func (id *identity) watch() {
 	for dir, lock := range id.locks {
@@ -216,6 +229,11 @@ func (id *identity) claim(dir string) (isNew bool, err error) {
 		return false, err
 	}
 	id.locks[dir] = lock
+	return id.examine(dir)
+}
+
+// examine reads the files of a directory. It reports whether the directory is new.
+func (id *identity) examine(dir string) (isNew bool, err error) {
 	version, err := id.read(dir, versionFile)
 	if err != nil {
 		return false, err

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -62,6 +63,36 @@ func TestReadOnlyDisksAreRead(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		admin.await("the old disk is released", func() bool { return !isOpenIn(store.cmd.Process.Pid, disk(n)) })
 	}
+	stored.verify(t, s3)
+	check(t, store.interrupt())
+}
+
+// TestDisksAreReadOnlyAtTheStart: the server crashes, and starts with two of six disks read-only. A third disk has lost
+// its data, so the objects cannot be read without those two.
+func TestDisksAreReadOnlyAtTheStart(t *testing.T) {
+	t.Parallel()
+	if inOwnMounts(t) {
+		return
+	}
+	dir, stored := t.TempDir(), objects{}
+	disk := func(n int) string { return fmt.Sprintf("%s/disk%d", dir, n) }
+	store := startLocal(t, dir+"/disk{1...6}")
+	s3 := &plainS3{endpoint: store.endpoint, http: &http.Client{Timeout: requestTimeout}}
+	mustPut(t, s3, "/bucket", nil)
+	stored.put(t, s3, "/bucket/", 12)
+	store.kill()
+	for n := 1; n <= 2; n++ {
+		check(t, syscall.Mount(disk(n), disk(n), "", syscall.MS_BIND, ""))
+		t.Cleanup(func() { check(t, syscall.Unmount(disk(n), syscall.MNT_DETACH)) })
+		check(t, syscall.Mount("", disk(n), "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
+	}
+	check(t, os.RemoveAll(disk(3)+"/datanode-1/containers"))
+
+	store = startLocal(t, dir+"/disk{1...6}")
+	s3.endpoint = store.endpoint
+	stored.verify(t, s3)
+	stored.put(t, s3, "/bucket/after-", 4)
+	newOperator(t, "--om", store.om).awaitStatus("2 disks lost")
 	stored.verify(t, s3)
 	check(t, store.interrupt())
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // openDatanode starts datanode number i of a folder, counted from 1. name is for logs and metrics.
-func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string,
+func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, readOnly bool,
 	may map[string]string) (*datanode.Server, error) {
 	must := map[string]string{
 		"hdds.datanode.dir":          filepath.Join(dir, datanodeName(i)),
@@ -43,7 +43,7 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string,
 		return nil, err
 	}
 	cfg.Dirs = []string{must["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
-	cfg.Address = net.JoinHostPort(c.opts.Host, "0")
+	cfg.Address, cfg.ReadOnly = net.JoinHostPort(c.opts.Host, "0"), readOnly
 	cfg.Leader, cfg.Nodes, cfg.RunMemory = c.om, c.nodes, cfg.RunMemory/int64(len(c.Folders()))
 	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
 	if err == nil {

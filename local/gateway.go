@@ -5,13 +5,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
-func (c *Cluster) startGateway() error {
-	keyFile, err := c.encryptionKeys()
+// gatewaySettings returns the settings of the gateway, with the key files in dir.
+func (c *Cluster) gatewaySettings(dir string) (*conf.Config, error) {
+	keyFile, err := c.encryptionKeys(dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	must := map[string]string{"ozone.s3g.http-address": net.JoinHostPort(c.opts.Host, strconv.Itoa(c.opts.S3Port))}
 	if c.opts.S3Address != "" {
@@ -21,15 +23,25 @@ func (c *Cluster) startGateway() error {
 			must["ozone.s3g.http-address"], must["ozone.s3g.https-address"] = "", c.opts.S3Address
 		}
 	}
-	settings, err := c.settings(must, map[string]string{
+	if c.Secure() {
+		must["ozone.admin.key.file"] = c.adminKeyIn(dir)
+	}
+	return c.settings(must, map[string]string{
 		"ozone.s3g.webadmin.http-address": net.JoinHostPort(c.opts.Host, "0"),
 		"ozone.s3g.https-address":         net.JoinHostPort(c.opts.Host, "9879"),
 		"ozone.s3g.sse.key.file":          keyFile,
 	})
-	if err != nil {
+}
+
+func (c *Cluster) startGateway() error {
+	var settings *conf.Config
+	var cfg s3g.Config
+	err := c.fromAnyFolder(func(dir string) (err error) {
+		if settings, err = c.gatewaySettings(dir); err == nil {
+			cfg, err = s3g.FromConf(settings)
+		}
 		return err
-	}
-	cfg, err := s3g.FromConf(settings)
+	})
 	if err != nil {
 		return err
 	}

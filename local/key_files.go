@@ -17,14 +17,32 @@ func (c *Cluster) sseKeyConfigured() bool {
 	return c.opts.Conf.String("ozone.s3g.sse.keys") != "" || c.opts.Conf.String("ozone.s3g.sse.key.file") != ""
 }
 
-// encryptionKeys returns the file of the cluster keys for SSE-S3 and creates it at the first
-// start. It is next to the data; production clusters should store keys elsewhere. It returns "" if they are configured.
-func (c *Cluster) encryptionKeys() (string, error) {
+// encryptionKeys returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. With one
+// folder, it creates the file at the first start. Production clusters should not store keys next to the data.
+func (c *Cluster) encryptionKeys(dir string) (string, error) {
 	if c.sseKeyConfigured() {
 		return "", nil
 	}
-	path := filepath.Join(c.DataDir(), disks.SSEKey)
+	path := filepath.Join(dir, disks.SSEKey)
+	if c.several() { // see completeKeys
+		return path, nil
+	}
 	return path, sse.CreateKeyFile(path)
+}
+
+// fromAnyFolder calls read, which reads key files, with one folder after the other until it succeeds. Every disk has
+// the keys, and any of them may fail at any time.
+func (c *Cluster) fromAnyFolder(read func(dir string) error) error {
+	err := read(c.DataDir())
+	if err == nil || c.disks == nil {
+		return err
+	}
+	for _, d := range c.disks.set.InUse() {
+		if d.Path != c.DataDir() && read(d.Path) == nil {
+			return nil
+		}
+	}
+	return err
 }
 
 // checkSSEKey refuses to start if the store has had cluster keys for SSE-S3, and has none now. has reports whether the

@@ -18,11 +18,13 @@ import (
 // which answers for the disks, and whose port stays the same when om is replaced.
 func (s *diskStore) startOM(ctx context.Context) error {
 	c := s.c
-	settings, err := c.settings(map[string]string{}, nil)
-	if err != nil {
+	var key []byte
+	err := c.fromAnyFolder(func(dir string) (err error) {
+		if c.Secure() {
+			key, err = adminkey.Read(c.adminKeyIn(dir))
+		}
 		return err
-	}
-	key, err := adminkey.Load(settings)
+	})
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (c *Cluster) startInFolder(ctx context.Context) error {
 		return err
 	}
 	for i := 1; i <= n; i++ {
-		d, err := c.openDatanode(vfs.Disk{}, c.DataDir(), i, datanodeName(i), map[string]string{
+		d, err := c.openDatanode(vfs.Disk{}, c.DataDir(), i, datanodeName(i), false, map[string]string{
 			"hdds.heartbeat.interval": "1s", // a Go call is cheap
 		})
 		if err != nil {

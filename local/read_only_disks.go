@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// A disk that turns read-only is lost for the labels and the journal, but its datanode goes on. It reports its disk as
+// A read-only disk is lost for the labels and the journal, but its datanode runs. That datanode reports its disk as
 // failed, so om gives it no new blocks and rebuilds its data elsewhere, for which it is one of the sources.
 
 // serveReads returns when ctx ends, or as soon as the failed disk of a datanode is anything but read-only.
@@ -30,14 +30,30 @@ func onlyReads(n client.NodeInfo) bool {
 	return len(n.Disks) > 0 && !slices.ContainsFunc(n.Disks, func(d client.DiskInfo) bool { return !d.Failed })
 }
 
-// releaseReadOnly stops the datanodes of lost disks that om no longer needs, so that the disks can be unmounted.
-func (s *diskStore) releaseReadOnly(nodes []client.NodeInfo) {
+// tendReadOnly starts the datanodes that om needs of disks that were read-only when they were examined. It stops those
+// of lost disks that om no longer needs, so that the disks can be unmounted.
+func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
+	needed := func(id string) bool {
+		return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
+			return n.ID == id && n.OpState != string(ompb.Decommissioned)
+		})
+	}
 	for _, r := range s.running {
-		needed := func(n client.NodeInfo) bool {
-			return slices.Contains(r.nodes, n.ID) && n.OpState != string(ompb.Decommissioned)
-		}
-		if r.disk.Ended() != nil && isClosed(r.started) && !slices.ContainsFunc(nodes, needed) {
+		if r.disk.Ended() != nil && isClosed(r.started) && !slices.ContainsFunc(r.nodes, needed) {
 			r.stop()
 		}
 	}
+	var offered []*disks.Disk // each is tried once; a disk that is examined again is another one
+	for d, node := range s.set.FoundReadOnly() {
+		_, runs := s.c.nodes.byID.Load(node)
+		switch {
+		case slices.Contains(s.offered, d):
+		case s.running[d.Path] == nil && !runs && needed(node):
+			s.startOn(d, true)
+		default:
+			continue
+		}
+		offered = append(offered, d)
+	}
+	s.offered = offered
 }

@@ -37,11 +37,13 @@ type diskStore struct {
 	tending ticks.Mutex             // held while datanodes or members change; guards the rest
 	running map[string]*diskServers // by path
 	numbers []string                // paths in the order of their first use, which names their datanodes
+	offered []*disks.Disk           // the read-only disks that tendReadOnly has seen
 }
 
 // diskServers are the datanodes of one disk. There is one, unless the folder once was a store with several.
 type diskServers struct {
 	disk            *disks.Disk
+	readOnly        bool // the disk was read-only before they started
 	stop            context.CancelFunc
 	lose            context.CancelFunc // stops them too, unless the disk is read-only
 	started, closed chan struct{}
@@ -90,6 +92,11 @@ func (s *diskStore) start(ctx context.Context) error {
 	}
 	defer s.tending.Unlock()
 	s.startDatanodes()
+	nodes, err := s.c.client.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
+	s.tendReadOnly(nodes)
 	if err := s.awaitDatanodes(ctx); err != nil {
 		return err
 	}
@@ -151,7 +158,7 @@ func (s *diskStore) watch(ctx context.Context) {
 		nodes, err := s.c.client.ListNodes(round)
 		if err == nil && s.recordNodes(ctx) == nil {
 			s.retireNodes(round, nodes)
-			s.releaseReadOnly(nodes)
+			s.tendReadOnly(nodes)
 			s.removeEmptied(ctx, nodes)
 			_ = s.welcomeBack(ctx) // last, because it outdates nodes; the next round tries again
 		}
@@ -174,18 +181,23 @@ func (s *diskStore) startDatanodes() {
 	inUse := s.set.InUse()
 	slices.SortFunc(inUse, func(a, b *disks.Disk) int { return strings.Compare(a.Path, b.Path) })
 	for _, d := range inUse {
-		if s.running[d.Path] != nil {
-			continue
+		if s.running[d.Path] == nil {
+			s.startOn(d, false)
 		}
-		if !slices.Contains(s.numbers, d.Path) {
-			s.numbers = append(s.numbers, d.Path)
-		}
-		ctx, stop := context.WithCancel(context.Background())
-		working, lose := context.WithCancel(ctx)
-		r := &diskServers{disk: d, stop: stop, lose: lose, started: make(chan struct{}), closed: make(chan struct{})}
-		s.running[d.Path] = r
-		go s.runDatanodes(ctx, working, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
 	}
+}
+
+// startOn starts the datanodes of a disk in the background.
+func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
+	if !slices.Contains(s.numbers, d.Path) {
+		s.numbers = append(s.numbers, d.Path)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	working, lose := context.WithCancel(ctx)
+	r := &diskServers{disk: d, readOnly: readOnly, stop: stop, lose: lose,
+		started: make(chan struct{}), closed: make(chan struct{})}
+	s.running[d.Path] = r
+	go s.runDatanodes(ctx, working, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
 }
 
 // runDatanodes runs the datanodes of a disk until working ends, or on a read-only disk until ctx ends. If one fails, so
@@ -198,7 +210,7 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, n
 	n, err := s.c.countDatanodes(r.disk.Path, 1)
 	for i := 1; i <= n && err == nil; i++ {
 		forgetOldPath(filepath.Join(r.disk.Path, datanodeName(i)))
-		d, failed := s.c.openDatanode(r.disk.Files(), r.disk.Path, i, name+strings.Repeat("+", i-1),
+		d, failed := s.c.openDatanode(r.disk.Files(), r.disk.Path, i, name+strings.Repeat("+", i-1), r.readOnly,
 			map[string]string{"hdds.datanode.volume.min.free.space": strconv.FormatInt(s.reserve, 10)})
 		if err = failed; err != nil {
 			break
@@ -219,6 +231,9 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, n
 	if err != nil {
 		r.nodes = nil
 		r.disk.Fail(err)
+	}
+	if err != nil && r.readOnly {
+		s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not read the read-only disk")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -118,7 +119,9 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 			last = err
 			continue
 		}
-		healthy++
+		if healthy++; d.ReadOnly {
+			d.isolate(syscall.EROFS, false)
+		}
 	}
 	if healthy == 0 {
 		return nil, errors.Join(ozerr.Wrap(ozerr.DiskFailed, last, "no usable disk"), s.Close(context.Background()))

@@ -34,7 +34,7 @@ func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {
 		s.mu.Lock()
 		s.gone[id] = true
 		s.mu.Unlock()
-		if has.log || has.idx || has.bad {
+		if (has.log || has.idx || has.bad) && !d.ReadOnly {
 			return erase(d, id)
 		}
 		return nil
@@ -58,14 +58,17 @@ type foundFiles struct{ log, idx, bad, gone, quar, spare bool }
 // scanDisk lists the containers of a disk and removes temporary files of interrupted
 // operations.
 func scanDisk(d *disk) (map[LogID]foundFiles, error) {
-	if err := vfs.MkdirSynced(d.FS, d.containersDir()); err != nil {
-		return nil, err
+	if !d.ReadOnly {
+		if err := vfs.MkdirSynced(d.FS, d.containersDir()); err != nil {
+			return nil, err
+		}
 	}
 	names, err := d.FS.List(d.containersDir())
 	if err != nil {
 		return nil, err
 	}
 	all := map[LogID]foundFiles{}
+	var temporary []string
 	for _, name := range names {
 		base, suffix, _ := strings.Cut(name, ".")
 		id, ok := parseLogID(base)
@@ -87,11 +90,17 @@ func scanDisk(d *disk) (map[LogID]foundFiles, error) {
 		case "aside":
 			f.spare = true
 		case "log.tmp", "idx.tmp", "bad.tmp", "quar.tmp", "new", "new.tmp":
-			if err := d.FS.Remove(d.containersDir() + "/" + name); err != nil {
-				return nil, err
-			}
+			temporary = append(temporary, name)
 		}
 		all[id] = f
+	}
+	if d.ReadOnly {
+		return all, nil
+	}
+	for _, name := range temporary {
+		if err := d.FS.Remove(d.containersDir() + "/" + name); err != nil {
+			return nil, err
+		}
 	}
 	return all, d.FS.SyncDir(d.containersDir())
 }
@@ -99,7 +108,11 @@ func scanDisk(d *disk) (map[LogID]foundFiles, error) {
 // openContainer reads a container's files. An unreadable container is returned as an
 // unhealthy one.
 func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, error) {
-	f, err := d.FS.OpenWrite(fileName(d, id, ".log"))
+	open := d.FS.OpenWrite
+	if d.ReadOnly {
+		open = d.FS.Open
+	}
+	f, err := open(fileName(d, id, ".log"))
 	if err != nil {
 		return nil, err
 	}
@@ -157,6 +170,10 @@ func (c *container) load(has foundFiles) error {
 // truncateTail cuts off an incomplete end of the log and syncs the rest. The blocks found
 // there will be served, so they must not disappear with the next power loss.
 func (c *container) truncateTail(res format.Result) error {
+	if c.disk.ReadOnly { // nothing can be appended to the incomplete end
+		c.durable, c.checkpointed = res.End, res.End
+		return nil
+	}
 	if res.End < res.Size {
 		c.opt.Log.Info().Uint64("container", c.id).Int64("bytes", res.Size-res.End).Msg("truncated an unfinished write")
 		if err := c.file.Truncate(res.End); err != nil {

@@ -24,6 +24,9 @@ type Disk struct {
 	Mark string
 	// Failed is the reason why the disk is reported but not used; nil: it is used.
 	Failed error
+	// ReadOnly says that the file system refuses all writes. The containers are opened as they are, and the disk is
+	// isolated from the beginning, so it is only read.
+	ReadOnly bool
 }
 
 // disk is a disk of a Set. An operation on a disk may never return, so it runs in do, and only

@@ -119,7 +119,9 @@ func (d *Disk) examine(o *Options) (err error) {
 	d.mount, d.device = mountOf(d.resolved)
 	d.minIO, d.unmounted = has[".minio.sys"], CheckMounted(d.Path, o.Fstab)
 	if has[labelFile] || has[oldOM] || has[firstDir] {
-		if err := d.claim(); err != nil {
+		if err := d.claim(); errors.Is(err, syscall.EROFS) {
+			return errors.Join(err, d.read()) // for FoundReadOnly
+		} else if err != nil {
 			return err
 		}
 	}

@@ -24,3 +24,15 @@ func (s *Set) ReadOnly(ctx context.Context, d *Disk, patient bool) bool {
 	})
 	return errors.Is(err, syscall.EROFS)
 }
+
+// FoundReadOnly returns the folders that are not used because a write has found them read-only, each with the id of its
+// first datanode, or with "". It uses no disk.
+func (s *Set) FoundReadOnly() map[*Disk]string {
+	found := map[*Disk]string{}
+	for _, d := range s.all() {
+		if errors.Is(d.Ended(), syscall.EROFS) {
+			found[d] = d.node
+		}
+	}
+	return found
+}

@@ -223,12 +223,17 @@ func (s *Set) explain(err error) error {
 			missing = append(missing, fmt.Sprintf("%s (%v)", m.Path, s.whyMissing(m)))
 		}
 	}
+	absent := len(missing)
 	command := "ozone admin disk recover " + strings.Join(present, " ")
+	if len(s.FoundReadOnly()) > 0 {
+		missing = append(missing, "of which the read-only ones still have their data: repair their file systems, "+
+			"or copy their folders to other disks")
+	}
 	switch {
 	case errors.Is(err, errTooFew):
 		return ozerr.New(ozerr.Unavailable, "%d of %d disks are missing, and they may have newer data than the "+
 			"others: %s. Mount them, then start again. Only if they are lost for good, run: %s",
-			len(missing), len(s.auth.state.Members), strings.Join(missing, ", "), command)
+			absent, len(s.auth.state.Members), strings.Join(missing, ", "), command)
 	case errors.Is(err, ErrFull):
 		return ozerr.New(ozerr.DiskFull, "%v. Make room on the full ones among %s, then start again",
 			err, strings.Join(present, " "))
