@@ -41,6 +41,11 @@ func Build(ctx context.Context, dir string, flags ...string) error {
 	return compile(ctx, dir, servers, "SERVER_LDFLAGS", flags...)
 }
 
+// BuildAll is like Build, and also compiles ozone.
+func BuildAll(ctx context.Context, dir string) error {
+	return errors.Join(Build(ctx, dir), compile(ctx, dir, []string{"ozone"}, "LDFLAGS"))
+}
+
 // compile builds programs with the linker flags in a variable of the Makefile.
 func compile(ctx context.Context, dir string, programs []string, variable string, flags ...string) error {
 	ldflags, err := makeVariable(ctx, variable)
@@ -116,7 +121,7 @@ func Start(tb testing.TB, o Options) *Cluster {
 // Launch starts a cluster and waits until every process is ready. If one does not become ready, Launch
 // kills all of them. Options.Dir is required.
 func Launch(ctx context.Context, o Options) (*Cluster, error) {
-	c, err := newCluster(o)
+	c, err := NewCluster(o)
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +138,8 @@ func Launch(ctx context.Context, o Options) (*Cluster, error) {
 	return c, nil
 }
 
-// newCluster chooses the ports and arguments of the processes.
-func newCluster(o Options) (*Cluster, error) {
+// NewCluster chooses the ports and arguments of the processes, and starts none.
+func NewCluster(o Options) (*Cluster, error) {
 	if o.Datanodes == 0 {
 		o.Datanodes = 3
 	}
@@ -177,6 +182,25 @@ func newCluster(o Options) (*Cluster, error) {
 	}
 	c.OM, c.S3G = c.OMs[0], c.S3Gs[0]
 	c.OMAddress, c.Endpoint = c.OMAddresses[0], c.Endpoints[0]
+	return c, nil
+}
+
+// NewOneMachine is like NewCluster for `ozone local run` with the given data folders. Its only process is Cluster.OM.
+func NewOneMachine(o Options, folders string) (*Cluster, error) {
+	ports, release, err := takePorts(2)
+	if err != nil {
+		return nil, err
+	}
+	p := &Process{Name: "ozone", log: filepath.Join(o.Dir, "ozone.log"), path: filepath.Join(o.Bin, "ozone")}
+	p.args = []string{"local", "run", "--data-dir", folders,
+		"--s3g-port", strconv.Itoa(ports[0]), "--om-port", strconv.Itoa(ports[1])}
+	for key, value := range o.Conf {
+		p.args = append(p.args, "-D", key+"="+value)
+	}
+	c := &Cluster{OMs: []*Process{p}, OM: p, releasePorts: release}
+	c.Endpoint, c.OMAddress = fmt.Sprintf("http://127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
+	c.Endpoints, c.OMAddresses = []string{c.Endpoint}, []string{c.OMAddress}
+	c.Settings = []string{"ozone.om.address=" + c.OMAddress}
 	return c, nil
 }
 
@@ -367,6 +391,11 @@ type Process struct {
 	log  string
 	cmd  *exec.Cmd
 	done chan error // gets the result when the process has ended
+}
+
+// RunThrough makes Start run another command, which gets the program and its arguments as further arguments.
+func (p *Process) RunThrough(command ...string) {
+	p.path, p.args = command[0], slices.Concat(command[1:], []string{p.path}, p.args)
 }
 
 // Start runs the program, always with the same arguments, and appends its output to the log.

@@ -18,7 +18,7 @@ import (
 func TestOneOMBecomesThree(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c, err := newCluster(Options{Bin: programs(t), Dir: t.TempDir(), OMs: 3})
+	c, err := NewCluster(Options{Bin: programs(t), Dir: t.TempDir(), OMs: 3})
 	check(t, err)
 	t.Cleanup(func() {
 		c.Kill()

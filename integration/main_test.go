@@ -45,7 +45,7 @@ var build = sync.OnceValue(func() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	return errors.Join(Build(ctx, binDir), compile(ctx, binDir, []string{"ozone"}, "LDFLAGS"))
+	return BuildAll(ctx, binDir)
 })
 
 // programs returns the directory with the programs.

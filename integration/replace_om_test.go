@@ -20,7 +20,7 @@ func TestOMIsReplaced(t *testing.T) {
 	t.Parallel()
 	const nodes = "ozone.om.nodes." + Service
 	bin := programs(t)
-	c, err := newCluster(Options{Bin: bin, Dir: t.TempDir(), OMs: 4, Conf: map[string]string{nodes: "om1,om2,om3"}})
+	c, err := NewCluster(Options{Bin: bin, Dir: t.TempDir(), OMs: 4, Conf: map[string]string{nodes: "om1,om2,om3"}})
 	check(t, err)
 	t.Cleanup(func() {
 		c.Kill()

@@ -37,6 +37,12 @@ func trials() []trial {
 	chaos := func(test string, flags ...string) []string {
 		return append([]string{"-run", "^" + test + "$", "./integration/chaos"}, flags...)
 	}
+	faults := func(layout string) trial {
+		return trial{name: layout, what: "every single fault of a file, " + layout, want: "0 wrong answers, all heal",
+			args: []string{"-run", "^TestEveryFault$/" + layout, "./integration/faults", "-faults.for=5h",
+				"-faults.parallel=12"},
+			say: `faults have struck|--- FAIL`}
+	}
 	return []trial{
 		{name: "failpoints", what: "each failpoint once", want: "all come to, 0 lost", args: chaos("TestEveryFailpoint"),
 			say: `processes killed|violations`},
@@ -82,6 +88,7 @@ func trials() []trial {
 			args: []string{"-run", "^TestTargetIsGoneForLong$", "./integration/sim", "-sim.outage=24h"}, say: `--- FAIL`},
 		{name: "sim", what: "a simulated week of all faults", want: "0 violations",
 			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=504"}, say: `--- FAIL`},
+		faults("one-disk"), faults("six-disks"), faults("three-oms"),
 	}
 }
 

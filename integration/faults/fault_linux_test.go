@@ -1,0 +1,181 @@
+package faults
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+)
+
+// flip stands in the place of a kind of call, for a bit that flips at the end of a step.
+const flip = "flip"
+
+// flipPlaces is the number of places in a file at which a bit flips, from its first byte to its last.
+const flipPlaces = 8
+
+// site is a kind of call on a kind of file, in one step of the workload.
+type site struct{ step, file, call string }
+
+// fault is the one thing that goes wrong in a trial. The zero fault never strikes.
+type fault struct {
+	site
+	n       int // the number of the call at this site on one disk, or the place of the flip; from 1
+	errno   unix.Errno
+	forGood bool // all later calls on the same disk fail too, if they can get this error
+}
+
+func (f fault) String() string {
+	name := fmt.Sprintf("%s,%s,%s,%d", f.step, strings.ReplaceAll(f.file, "/", ":"), f.call, f.n)
+	switch {
+	case f.call == flip:
+		return name
+	case f.forGood:
+		return name + "," + unix.ErrnoName(f.errno) + ",for-good"
+	}
+	return name + "," + unix.ErrnoName(f.errno) + ",once"
+}
+
+// usage is what a run has seen at a site.
+type usage struct {
+	calls  map[string]int // by disk
+	effect intercept.Effect
+}
+
+// injector watches the disks of a trial, which are the folders in root, and lets the fault strike.
+type injector struct {
+	root    string
+	fault   fault
+	varying *regexp.Regexp // the parts of a path that do not belong to the kind of the file
+
+	mu     sync.Mutex
+	step   string
+	seen   map[site]usage
+	struck string // the path at which the fault has struck
+	broken string // the disk that fails for good
+}
+
+func newInjector(root string, f fault) *injector {
+	varying := regexp.MustCompile(`tables-\w+|[0-9a-f]{16,}|\d+`)
+	return &injector{root: root, fault: f, varying: varying, seen: map[site]usage{}}
+}
+
+// classify returns the disk of a path and the kind of its file, such as "journal/log-N". disk is "" for other paths.
+func (in *injector) classify(path string) (disk, file string) {
+	below, ok := strings.CutPrefix(path, in.root+"/")
+	if !ok || (strings.HasSuffix(below, ".log") && !strings.Contains(below, "/")) { // the output of a process
+		return "", ""
+	}
+	disk, file, _ = strings.Cut(below, "/")
+	return disk, in.varying.ReplaceAllStringFunc(filepath.Clean(file), func(part string) string {
+		if strings.HasPrefix(part, "tables-") {
+			return "tables"
+		}
+		return "N"
+	})
+}
+
+// note counts a call, and reports whether the fault must strike now. The caller holds in.mu.
+func (in *injector) note(at site, disk string, effect intercept.Effect) bool {
+	if _, known := in.seen[at]; !known {
+		in.seen[at] = usage{calls: map[string]int{}, effect: effect}
+	}
+	in.seen[at].calls[disk]++
+	return in.struck == "" && at == in.fault.site && in.seen[at].calls[disk] == in.fault.n
+}
+
+// judge implements intercept.Judge.
+func (in *injector) judge(call intercept.Call) unix.Errno {
+	disk, file := in.classify(call.Path)
+	if disk == "" {
+		return 0
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.note(site{in.step, file, call.Kind}, disk, call.Effect) {
+		if in.struck = call.Path; in.fault.forGood {
+			in.broken = disk
+		}
+		return in.fault.errno
+	}
+	if disk == in.broken && call.CanGet(in.fault.errno) {
+		return in.fault.errno
+	}
+	return 0
+}
+
+func (in *injector) begin(step string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.step = step
+}
+
+// state returns where the fault has struck, and which disk still fails. Either may be "".
+func (in *injector) state() (struck, broken string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.struck, in.broken
+}
+
+// repair ends a fault that is for good.
+func (in *injector) repair() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.broken = ""
+}
+
+// offerFlips notes the kinds of files on the disks that match a pattern. If the fault is a flip in this step, it strikes
+// the file of its kind that has the most bytes on the disk.
+func (in *injector) offerFlips(pattern string) error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	victim, most := "", int64(-1)
+	_ = filepath.WalkDir(in.root, func(path string, _ fs.DirEntry, _ error) error { // files come and go meanwhile
+		var info unix.Stat_t
+		disk, file := in.classify(path)
+		if matches, _ := filepath.Match(pattern, disk); !matches || strings.HasSuffix(file, ".tmp") ||
+			unix.Stat(path, &info) != nil || info.Mode&unix.S_IFREG == 0 || info.Size == 0 {
+			return nil
+		}
+		at := site{in.step, file, flip}
+		in.seen[at] = usage{calls: map[string]int{disk: flipPlaces}}
+		if at == in.fault.site && info.Blocks > most {
+			victim, most = path, info.Blocks
+		}
+		return nil
+	})
+	if victim == "" {
+		return nil
+	}
+	flipped, err := flipBit(victim, in.fault.n)
+	if flipped {
+		in.struck = victim
+	}
+	return err
+}
+
+// flipBit flips a bit at one of flipPlaces, not counting the zeros at the end of the file, which may be gone.
+func flipBit(path string, place int) (flipped bool, err error) {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if os.IsNotExist(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	content := make([]byte, 4<<20)
+	n, _ := f.ReadAt(content, 0) // most files are shorter
+	if content = bytes.TrimRight(content[:n], "\x00"); len(content) == 0 {
+		return false, nil
+	}
+	at := (len(content) - 1) * (place - 1) / (flipPlaces - 1)
+	_, err = f.WriteAt([]byte{content[at] ^ 1<<(place%8)}, int64(at))
+	return err == nil, err
+}

@@ -1,0 +1,221 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/client/omclient"
+	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// healedWithin is how long a store may refuse a request, or have a problem in its status. A disk that has failed is
+// tried again after a minute.
+const healedWithin = 150 * time.Second
+
+// trial is one run of a workload with one fault.
+type trial struct {
+	*testing.T
+	layout   layout
+	bin      string
+	cluster  *integration.Cluster
+	injector *injector
+	client   *client
+	changes  int  // made so far
+	givenUp  bool // a flip has destroyed the only copy of something, so the store may refuse requests for good
+}
+
+// newTrial prepares the store of a trial, and removes it at the end of the test.
+func newTrial(t *testing.T, l layout, f fault) *trial {
+	root, err := filepath.EvalSymlinks(testenv.FastTempDir(t))
+	tr := &trial{T: t, layout: l, bin: programs(t), injector: newInjector(root, f)}
+	tr.must(err)
+	supervisor, err := intercept.Start(tr.injector.judge)
+	tr.must(err)
+	t.Cleanup(func() { tr.must(supervisor.Close()) })
+	tr.cluster, err = l.cluster(integration.Options{Bin: tr.bin, Dir: t.TempDir(), Conf: settings()}, root)
+	tr.must(err)
+	tr.cluster.OM.RunThrough(supervisor.Command()...)
+	tr.client = newClient(tr.cluster.Endpoint, !l.redundant)
+	t.Cleanup(func() {
+		tr.cluster.Kill()
+		if struck, _ := tr.injector.state(); t.Failed() {
+			t.Logf("the fault struck %q; the end of the log:\n%s", struck, tr.cluster.OM.Tail(12<<10))
+		}
+	})
+	return tr
+}
+
+func (t *trial) must(err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("step %s: %v", t.injector.step, err)
+	}
+}
+
+// run carries out the workload. The store must heal by itself after the step in which a passing fault has struck. A disk
+// that fails for good is repaired only at the end. run returns false at once if the fault does not strike, because
+// the programs make fewer such calls this time.
+func (t *trial) run() bool {
+	for i, s := range t.layout.steps {
+		t.injector.begin(s.name)
+		s.run(t)
+		t.must(t.injector.offerFlips(t.layout.victims))
+		t.readAll()
+		struck, broken := t.injector.state()
+		if broken == "" && (i == len(t.layout.steps)-1 || (s.name == t.injector.fault.step && struck != "")) {
+			t.awaitHealth()
+		}
+		if struck, _ = t.injector.state(); s.name == t.injector.fault.step && struck == "" {
+			return false
+		}
+	}
+	t.injector.begin("end")
+	if _, broken := t.injector.state(); broken != "" {
+		t.whileStopped(t.injector.repair)
+		t.awaitHealth()
+	}
+	t.readAll()
+	return true
+}
+
+func (t *trial) hasStruck() bool {
+	struck, _ := t.injector.state()
+	return struck != ""
+}
+
+func (t *trial) readAll() {
+	for _, read := range t.client.reads() {
+		t.insist(read)
+	}
+}
+
+// insist repeats a request until it succeeds. The trial fails at a wrong answer.
+func (t *trial) insist(request func() error) {
+	t.Helper()
+	for began, restarts := time.Now(), 0; ; pause(began) {
+		err := request()
+		if err == nil || (t.givenUp && errors.Is(err, errRefused)) {
+			return
+		} else if !errors.Is(err, errRefused) || time.Since(began) > healedWithin {
+			t.must(err)
+		}
+		_, ended := t.cluster.OM.Ended()
+		needsHelp := !t.layout.redundant || (t.injector.step == "create" && !t.layout.supervised)
+		if struck, _ := t.injector.state(); struck != "" && needsHelp && (ended || !starting(err)) {
+			restarts++
+			t.help(restarts, err)
+		} else {
+			t.supervise()
+		}
+	}
+}
+
+func starting(err error) bool { return strings.Contains(err.Error(), "connection refused") }
+
+// help does what the operator of a store without redundancy does after a refusal, for the n-th time: restart the store,
+// then repair its disk and restart it again. Afterwards only a flipped bit is a reason to refuse a request.
+func (t *trial) help(n int, refusal error) {
+	for _, read := range t.client.reads() {
+		if err := read(); !errors.Is(err, errRefused) {
+			t.must(err)
+		}
+	}
+	switch {
+	case n == 1:
+		t.whileStopped(func() {})
+	case n == 2:
+		t.whileStopped(t.injector.repair)
+	case t.injector.fault.call == flip:
+		t.givenUp = true
+	default:
+		t.must(fmt.Errorf("after a repair of the disk and a restart: %w", refusal))
+	}
+}
+
+// supervise starts the process with the fault again if it has ended, as systemd does.
+func (t *trial) supervise() {
+	how, ended := t.cluster.OM.Ended()
+	struck, broken := t.injector.state()
+	if ended && (struck == "" || !t.layout.supervised) {
+		t.must(fmt.Errorf("the server has ended: %v", how))
+	}
+	if ended && broken != "" && t.injector.step == "create" { // a new group needs all its oms
+		t.injector.repair()
+	}
+	if ended {
+		t.cluster.OM.Kill()
+		t.must(t.cluster.OM.Start())
+	}
+}
+
+// whileStopped stops the process with the fault, calls f, and starts the process again.
+func (t *trial) whileStopped(f func()) {
+	err := t.cluster.OM.Stop()
+	_, exited := errors.AsType[*exec.ExitError](err)
+	if struck, _ := t.injector.state(); struck == "" || !(exited || errors.Is(err, os.ErrProcessDone)) {
+		t.must(err)
+	}
+	t.cluster.OM.Kill() // it has ended, but Stop may have failed before it knew
+	f()
+	t.start()
+}
+
+// start starts the process with the fault. Requests would not wait for an om of a group, so start does.
+func (t *trial) start() {
+	t.must(t.cluster.OM.Start())
+	if len(t.cluster.OMs) > 1 {
+		_ = t.cluster.OM.WaitReady(t.Context()) // the fault may end it; awaitHealth judges that
+	}
+}
+
+// awaitHealth waits until a redundant store has no problem.
+func (t *trial) awaitHealth() {
+	for began := time.Now(); t.layout.redundant; pause(began) {
+		t.supervise()
+		err := t.problems()
+		if _, broken := t.injector.state(); err == nil || broken != "" {
+			return
+		} else if time.Since(began) > healedWithin {
+			t.must(fmt.Errorf("the store does not heal: %w", err))
+		}
+	}
+}
+
+// problems returns the problems in the status, like `ozone admin status --check`, which takes longer to start.
+func (t *trial) problems() error {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	oms, err := omclient.New(t.cluster.OMAddresses, omclient.Options{})
+	t.must(err)
+	defer oms.Close()
+	response, err := oms.Submit(ctx, ompb.New(&ompb.GetStatus{}))
+	for _, p := range response.GetStatus().GetProblems() {
+		err = errors.Join(err, fmt.Errorf("%s: %s %q", p.GetTitle(), p.GetMeaning(), p.GetItems()))
+	}
+	return err
+}
+
+// admin runs a command of `ozone admin`.
+func (t *trial) admin(words ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), answerWithin)
+	defer cancel()
+	args := append([]string{"admin"}, words...)
+	for _, setting := range t.cluster.Settings {
+		args = append(args, "-D", setting)
+	}
+	out, err := exec.CommandContext(ctx, filepath.Join(t.bin, "ozone"), args...).CombinedOutput()
+	return string(out), err
+}
+
+// pause waits between two looks at other processes, the longer the longer the wait has lasted.
+func pause(began time.Time) { time.Sleep(20*time.Millisecond + time.Since(began)/3) }

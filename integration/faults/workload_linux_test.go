@@ -1,0 +1,138 @@
+package faults
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/integration"
+)
+
+// layout is a kind of store, with its workload. The faults strike the process Cluster.OM.
+type layout struct {
+	name       string
+	cluster    func(o integration.Options, root string) (*integration.Cluster, error)
+	victims    string // a pattern for the names of the folders of that process
+	redundant  bool   // it must go on in spite of the fault
+	supervised bool   // the process may end because of the fault, and is then started again
+	steps      []step
+}
+
+// step is a part of the workload. After each step, everything is read.
+type step struct {
+	name string
+	run  func(*trial)
+}
+
+func layouts() []layout {
+	create, fill, churn := step{"create", (*trial).create}, step{"fill", (*trial).fill}, step{"churn", (*trial).churn}
+	crash, restart := step{"crash", (*trial).crash}, step{"restart", (*trial).restart}
+	oneMachine := func(folders string) func(integration.Options, string) (*integration.Cluster, error) {
+		return func(o integration.Options, root string) (*integration.Cluster, error) {
+			return integration.NewOneMachine(o, filepath.Join(root, folders))
+		}
+	}
+	threeOMs := func(o integration.Options, root string) (*integration.Cluster, error) {
+		o.Dir, o.OMs, o.Datanodes = root, 3, 1
+		o.Conf["ozone.s3g.sse.keys"] = "key:" + strings.Repeat("A", 43) + "="
+		return integration.NewCluster(o)
+	}
+	return []layout{
+		{name: "one-disk", cluster: oneMachine("disk"), victims: "disk", supervised: true,
+			steps: []step{create, fill, churn, crash, restart}},
+		{name: "six-disks", cluster: oneMachine("disk{1...6}"), victims: "disk?", redundant: true,
+			steps: []step{create, fill, churn, crash, restart, {"rebuild", (*trial).swapDisk}}},
+		{name: "three-oms", cluster: threeOMs, victims: "om1", redundant: true, supervised: true,
+			steps: []step{create, {"lead", (*trial).lead}, churn, crash, restart, {"rebuild", (*trial).wipeOM}}},
+	}
+}
+
+// settings make files small and waits short, so that little work reaches compactions, checkpoints and repairs.
+func settings() map[string]string {
+	return map[string]string{
+		"mini.om.table.memtable.size":          "1MB",
+		"ozone.om.ratis.segment.size":          "1MB",
+		"ozone.om.ratis.log.purge.gap":         "16",
+		"mini.om.marker.period":                "200ms",
+		"mini.datanode.om.backup.interval":     "2s",
+		"hdds.heartbeat.interval":              "1s",
+		"ozone.scm.stale.node.interval":        "3s",
+		"ozone.scm.dead.node.interval":         "4s",
+		"hdds.scm.replication.thread.interval": "500ms",
+		"mini.om.replication.settle":           "1s",
+	}
+}
+
+func (t *trial) create() {
+	for _, p := range t.cluster.All() {
+		t.must(p.Start())
+	}
+	t.insist(t.client.createBucket)
+	t.change(3)
+}
+
+// change makes n changes to twelve objects. They are too small for erasure coding, or have one stripe, or are deleted.
+func (t *trial) change(n int) {
+	sizes := []int{100, 40_000, 5_000, 300_000, len(absent)}
+	for range n {
+		t.changes++
+		content := make([]byte, sizes[t.changes%len(sizes)])
+		_, _ = rand.NewChaCha8([32]byte{byte(t.changes)}).Read(content) // never fails
+		t.insist(func() error { return t.client.write(fmt.Sprintf("%s/%d", bucket, t.changes%12), string(content)) })
+	}
+}
+
+func (t *trial) fill() { t.change(12) }
+
+// lead fills the store while the om with the fault leads, if that om is able to.
+func (t *trial) lead() {
+	if struck, _ := t.injector.state(); struck == "" {
+		t.awaitHealth()
+		_, _ = t.admin("om", "transfer", "-n", t.cluster.OM.Name) // the fault may prevent it
+	}
+	t.fill()
+}
+
+// churn writes so much metadata that om compacts its tables, and that its journal gets a base or its log is shortened.
+func (t *trial) churn() {
+	for i := range 100 {
+		cors := corsWith(fmt.Sprintf("http://%d.%s", i, strings.Repeat("x", 63_000)))
+		t.insist(func() error { return t.client.write(corsPath, cors) })
+		if i%25 == 0 {
+			t.change(1)
+		}
+	}
+}
+
+func (t *trial) crash() {
+	t.cluster.OM.Kill()
+	t.start()
+	t.change(3)
+}
+
+func (t *trial) restart() {
+	t.whileStopped(func() {})
+	t.change(3)
+}
+
+// swapDisk puts an empty disk in the place of the one with om's tables. The tables and its data are rebuilt.
+func (t *trial) swapDisk() {
+	t.whileStopped(func() {
+		tables, _ := filepath.Glob(filepath.Join(t.injector.root, "*", "tables-*"))
+		if len(tables) == 0 {
+			t.Fatal("no disk has tables")
+		}
+		disk := filepath.Dir(tables[0])
+		t.must(os.RemoveAll(disk))
+		t.must(os.Mkdir(disk, 0o750))
+	})
+	t.change(3)
+}
+
+// wipeOM deletes the state of the om with the fault. It joins again, and gets a raft snapshot.
+func (t *trial) wipeOM() {
+	t.whileStopped(func() { t.must(os.RemoveAll(filepath.Join(t.injector.root, t.cluster.OM.Name))) })
+	t.change(3)
+}
