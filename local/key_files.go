@@ -17,8 +17,8 @@ func (c *Cluster) sseKeyConfigured() bool {
 	return c.opts.Conf.String("ozone.s3g.sse.keys") != "" || c.opts.Conf.String("ozone.s3g.sse.key.file") != ""
 }
 
-// encryptionKeys returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. With one
-// folder, it creates the file at the first start. Production clusters should not store keys next to the data.
+// encryptionKeys returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. With
+// one folder, it creates the file at the first start. Production clusters should not store keys next to the data.
 func (c *Cluster) encryptionKeys(dir string) (string, error) {
 	if c.sseKeyConfigured() {
 		return "", nil
