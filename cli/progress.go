@@ -32,6 +32,9 @@ func NewTimer(w io.Writer, d time.Duration, what string) Progress {
 	return onTerminal(w, d.Milliseconds(), what)
 }
 
+// NewPercentage returns a bar like NewProgress for an operation of n steps that mean nothing to the user.
+func NewPercentage(w io.Writer, n int64, what string) Progress { return onTerminal(w, n, what) }
+
 func onTerminal(w io.Writer, size int64, what string, unit ...progressbar.Option) Progress {
 	if w = Raw(w); !daemon.IsTerminal(w) {
 		return Progress{}

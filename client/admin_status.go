@@ -22,6 +22,8 @@ type ClusterStatus struct {
 	CopyBytes      uint64        // of these, estimated
 	Encoding       EncodingReport
 	Jobs           []JobStatus // the backup and the replications
+	// When a check of the store has last passed, and one that has read all data; zero: never.
+	CheckPassed, DataCheckPassed time.Time
 
 	// Only a store on several disks of one machine has these.
 	Disks     []StoreDisk
@@ -101,7 +103,8 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 		UsedBytes: s.GetUsedBytes(), FreeBytes: s.GetFreeBytes(), CapacityBytes: s.GetCapacityBytes(),
 		Full: fromNS(s.GetFullNs()), OMs: int(s.GetOms()), Datanodes: int(s.GetDatanodes()),
 		Copies: int(s.GetCopies()), CopyBytes: s.GetCopyBytes(), Encoding: encodingReportFrom(s.GetEncoding()),
-		RoomBytes: s.GetRoomBytes(),
+		RoomBytes:   s.GetRoomBytes(),
+		CheckPassed: fromNS(s.GetCheckPassedNs()), DataCheckPassed: fromNS(s.GetDataCheckPassedNs()),
 	}
 	for _, d := range s.GetDisks() {
 		out.Disks = append(out.Disks, StoreDisk{ID: d.Id, Path: d.Path, State: d.State, Reason: d.Reason,

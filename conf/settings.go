@@ -125,6 +125,8 @@ var keys = []Key{
 	{Name: "mini.metrics.public", Kind: KindBool, Default: "false",
 		Doc: "Secure mode: serve /metrics on the web address of each server without a token. " +
 			"Metrics contain the names of buckets."},
+	{Name: "mini.om.check.interval", Kind: KindDuration, Default: "7d", Min: "0", Unstable: true,
+		Doc: "How often the whole store is checked, as by \"ozone admin check\". 0 means only on request."},
 	{Name: "mini.om.clock.max.offset", Kind: KindDuration, Default: "5s", Min: "1s", Unstable: true,
 		Doc: "If the clock of an om differs by more than this from most clocks of the other oms and the datanodes, " +
 			"it leaves leadership to others and deletes nothing by date."},

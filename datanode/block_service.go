@@ -90,7 +90,18 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	if err := s.guard.allow(ctx, req.GetToken(), use); err != nil {
 		return nil, err
 	}
-	return s.set.List(req)
+	var damage string
+	if req.GetInspect() != dnpb.ListBlocksRequest_NONE {
+		var err error
+		if damage, err = s.set.Inspect(ctx, logOf(req), req.Inspect == dnpb.ListBlocksRequest_RECORDS); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := s.set.List(req)
+	if err == nil {
+		resp.Damage = damage
+	}
+	return resp, err
 }
 
 // checkNode refuses a call for another datanode. A client may know an address that belonged

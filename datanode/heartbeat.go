@@ -175,6 +175,7 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	l.mu.Unlock()
 	if response.GetLeader() && l.s.latest.leader(omState{response.GetRecovery(), response.GetAcknowledged()}) {
 		l.s.bad.remove(hb.BadBlocks)
+		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
 		l.s.orders.add(response.GetOrders(), l)
 	}
 	l.s.compare.handleResponse(l, response)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -185,6 +186,7 @@ func TestRestoreOlderMetadata(t *testing.T) {
 	}
 	mustRead(t, c, "an object that the backup does not know", later, body("later"))
 	mustRead(t, c, "new", fresh, body("new"))
+	mustPassCheck(t, c)
 }
 
 // TestRestoreNewerMetadata: the datanode was restored from a copy that is older than the backup,
@@ -233,6 +235,7 @@ func TestRestoreNewerMetadata(t *testing.T) {
 		})
 		return err == nil && len(missing) == 1 && missing[0] == "lost"
 	})
+	wantFinding(t, runCheck(t, c, client.CheckOptions{}), check.KindLostBlocks, "lost")
 }
 
 // TestRestoreFromDatanode: the disk of the only om is lost. The metadata is restored from the
@@ -259,6 +262,7 @@ func TestRestoreFromDatanode(t *testing.T) {
 	if got := do(t, "GET", c.Endpoint()+"/bucket/kept", nil); string(got) != "kept" {
 		t.Errorf("got %q", got)
 	}
+	mustPassCheck(t, c)
 }
 
 // TestOlderCopyOfOM: the directory of the only om is replaced by an older copy. The cluster stops

@@ -1,6 +1,7 @@
 package om
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -42,6 +43,10 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			// A batch for each tick, and not one after the other, leaves the processor to requests.
 			Name: "compare references", Lane: missing, Every: 24 * time.Hour, Due: s.isComparingReferences,
 			Batch: s.inTerm(func(_ context.Context, t *leaderState) error { return t.blocks.CompareReferences() }),
+		},
+		{
+			Name: "check the store", Lane: "check", Batch: s.inTerm(s.checkStore), Long: true,
+			Every: min(time.Minute, cmp.Or(s.cfg.CheckInterval, never)), Due: s.checkIsRequested,
 		},
 		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
 		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
@@ -115,6 +120,9 @@ func (s *Server) deletionIsUrgent(time.Time) bool {
 }
 
 func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
+	if t.deletionsStopped.Load() {
+		return nil
+	}
 	t.blocks.SetShort(s.freeSpace().Short())
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
 }

@@ -44,6 +44,8 @@ type Config struct {
 	TaskInterval time.Duration      // between runs of the leader's background tasks
 	ResultsKept  time.Duration      // how long responses are kept for retries of idle clients
 
+	CheckInterval time.Duration `conf:"mini.om.check.interval"` // 0: only on request
+
 	Secure       bool   `conf:"ozone.security.enabled"`
 	ChosenMode   bool   // Secure is set and no default, so the status does not warn of open mode
 	AdminKeyFile string `conf:"ozone.admin.key.file"`

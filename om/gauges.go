@@ -23,6 +23,7 @@ func (s *Server) registerGauges() {
 	g.datanodes()
 	g.redundancy()
 	g.encoding()
+	g.checks()
 	g.add("late_jobs", "Backups and replications that have fallen behind (leader).", nil,
 		func() float64 { return float64(jobs.Late(s.jobStatus())) })
 }
@@ -157,4 +158,18 @@ func (g gauges) encoding() {
 		nil, func() float64 { return float64(g.encodingReport().GetWithoutSpare()) })
 	g.add("exposed_containers", "Encoded containers that depend on one of several machines or racks (leader).", nil,
 		func() float64 { return float64(g.encodingReport().GetExposed()) })
+}
+
+// checks adds the metrics of the checks of the store.
+func (g gauges) checks() {
+	record := func() *ompb.CheckRecord {
+		r, _ := g.checkRecord() // nil after an error
+		return r
+	}
+	g.add("check_passed_timestamp_seconds", "When a check of the store has last passed; 0: never.", nil,
+		func() float64 { return float64(record().GetPassedNs()) / 1e9 })
+	g.flag("check_failed", "1 if the last check of the store has not passed.",
+		func() bool { last := record().GetLast(); return last != nil && !last.Passed })
+	g.flag("deletions_stopped", "1 while no bytes are deleted, because a check has found a contradiction.",
+		func() bool { return record().GetLast().GetDeletionsStopped() })
 }

@@ -93,6 +93,9 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	}
 	t.repair.ReportCompared(hb.Node.Id, !hb.Comparing && !response.WantFullReport && hb.ReportedTerm == t.term)
 	response.Orders = t.orders.Pending(hb.Node.Id, time.Now(), maxOrders)
+	if response.DeletionsStopped = t.deletionsStopped.Load(); response.DeletionsStopped {
+		response.Orders = withoutDeletions(response.Orders)
+	}
 	t.tokens.SignOrders(response.Orders)
 	response.TokenKeys, err = s.tokenKeys.Valid()
 	return response, err

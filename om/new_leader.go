@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
+	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/om/jobs"
@@ -27,6 +30,10 @@ type leaderState struct {
 	identity raftnode.Identity
 	began    uint64   // index at which the log ended when the term began
 	met      sync.Map // ids of the datanodes that have sent a heartbeat in this term
+
+	since            time.Time // when the term began
+	checks           check.Queue
+	deletionsStopped atomic.Bool // the last check has found a contradiction
 
 	backup backupNode
 	nodes  *fleet.Registry
@@ -89,7 +96,7 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 		s.member.Fail(err)
 		return nil, err
 	}
-	t := &leaderState{term: term, began: s.node.LastIndex(), jobs: s.newJobBoard()}
+	t := &leaderState{term: term, since: time.Now(), began: s.node.LastIndex(), jobs: s.newJobBoard()}
 	if err := s.nameCluster(ctx); err != nil {
 		return nil, err
 	}
@@ -129,6 +136,7 @@ func (s *Server) loadTerm(t *leaderState) error {
 	t.repair = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
 		t.blocks.ReplicasChanged)
 	return s.node.View(func(tx *table.Txn) error {
+		t.deletionsStopped.Store(table.Check.Get(tx, nil).GetLast().GetDeletionsStopped())
 		for _, n := range table.Nodes.Scan(tx, nil, nil) {
 			t.nodes.Put(n)
 		}

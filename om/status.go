@@ -71,6 +71,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	s.describeForeignNodes(t, f)
 	err = s.node.View(func(tx *table.Txn) error {
 		s.describeStore(tx, f)
+		f.Check = table.Check.Get(tx, nil)
 		f.Contradictions = t.blocks.Contradictions(tx)
 		return nil
 	})

@@ -98,8 +98,10 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 	case ompb.Operation_INTERNAL:
 		return nil, ozerr.New(ozerr.PermissionDenied, "only om itself may send this request")
 	case ompb.Operation_READ:
+		s.clientRequests.Add(1)
 		return s.read(ctx, req)
 	case ompb.Operation_CHANGE:
+		s.clientRequests.Add(1)
 		return s.write(ctx, req)
 	case ompb.Operation_LEADER:
 		return s.lead(ctx, req)
@@ -138,6 +140,9 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_GetStatus:
 		status, err := s.Status(ctx)
 		return &ompb.Response{Result: &ompb.Response_Status{Status: status}}, err
+	case *ompb.Request_CheckStore:
+		report, err := t.checks.Poll(ctx, op.CheckStore)
+		return &ompb.Response{Result: &ompb.Response_Check{Check: report}}, err
 	case *ompb.Request_AdoptDatanodes:
 		return s.adoptDatanodes(ctx, t, op.AdoptDatanodes)
 	case *ompb.Request_ReportProblems:

@@ -13,11 +13,13 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		`Manage datanodes, containers and oms.
 
   ozone admin status
+  ozone admin check
   ozone admin datanode list
   ozone admin container report
   ozone admin om roles
   ozone admin safemode wait -t 60`,
 		newStatusCommand(s),
+		newCheckCommand(s),
 		newDiskCommand(s),
 		newDatanodeAdminCommand(s),
 		newTopologyCommand(s),

@@ -87,11 +87,23 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "om", ""),
 			english.Plural(s.Datanodes, "datanode", ""))
 	}
+	fmt.Fprintf(&b, "Check      %s\n", describeChecks(s))
 	for _, j := range s.Jobs {
 		fmt.Fprintf(&b, "%-10s %s\n", j.Title, j.Summary)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// describeChecks says when a check has last passed.
+func describeChecks(s statusJSON) string {
+	switch {
+	case s.CheckPassed.IsZero():
+		return "none has passed yet"
+	case s.DataCheckPassed.IsZero():
+		return "passed " + humanize.Time(s.CheckPassed)
+	}
+	return fmt.Sprintf("passed %s; with all data %s", humanize.Time(s.CheckPassed), humanize.Time(s.DataCheckPassed))
 }
 
 // countDisks says how many disks of a store work.
@@ -120,6 +132,9 @@ type statusJSON struct {
 	Disks         []diskJSON    `json:"disks,omitempty"`
 	RoomBytes     uint64        `json:"roomBytes,omitempty"`
 	Jobs          []jobJSON     `json:"jobs,omitempty"`
+
+	CheckPassed     time.Time `json:"checkPassed,omitzero"`
+	DataCheckPassed time.Time `json:"dataCheckPassed,omitzero"`
 }
 
 type jobJSON struct {
@@ -155,6 +170,9 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		Encoding:      encodingJSONOf(s.Encoding),
 		Disks:         disksJSONOf(s.Disks),
 		RoomBytes:     s.RoomBytes,
+
+		CheckPassed:     s.CheckPassed,
+		DataCheckPassed: s.DataCheckPassed,
 	}
 	for _, j := range s.Jobs {
 		out.Jobs = append(out.Jobs, jobJSON{j.Job, j.Title, j.Summary(), j.Complete, j.Waiting, j.Failed})

@@ -24,6 +24,26 @@ groups:
         annotations:
           summary: "{{ $value }} objects cannot be read"
           description: "`ozone admin container report` lists them, and the datanodes that may have their data."
+      - alert: OzoneCheckFailed
+        expr: max(ozone_om_check_failed) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The check of the store does not pass"
+          description: "`ozone admin check` names the affected objects: docs/check.md."
+      - alert: OzoneDeletionsStopped
+        expr: max(ozone_om_deletions_stopped) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The metadata contradicts itself or the datanodes, so no bytes are deleted"
+          description: "`ozone admin check` names the affected objects: docs/check.md."
+      - alert: OzoneCheckOverdue
+        expr: time() - max(ozone_om_check_passed_timestamp_seconds) > 9 * 86400
+        for: 192h
+        labels: {severity: warning}
+        annotations:
+          summary: "No check of the store has passed for too long"
+          description: "Run `ozone admin check`, and look at mini.om.check.interval."
       - alert: OzoneErrors
         expr: sum(rate(ozone_s3g_requests_total{status="5xx"}[5m])) / sum(rate(ozone_s3g_requests_total[5m])) > 0.01
         for: 5m

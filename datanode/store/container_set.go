@@ -73,6 +73,8 @@ func (o *Options) reportBadBlock(container, local uint64, why error) {
 
 // Set manages all containers of a datanode. It is safe for concurrent use.
 type Set struct {
+	keepQuarantine atomic.Bool // see KeepQuarantine
+
 	opt   Options
 	disks []*disk
 	clock *atomic.Uint64 // counts changes; shared with the containers

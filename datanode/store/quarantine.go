@@ -98,6 +98,9 @@ func (c *container) quarantine() map[uint64]int64 {
 	return maps.Clone(c.index.quarantined)
 }
 
+// KeepQuarantine sets whether blocks stay in quarantine when their time is over.
+func (s *Set) KeepQuarantine(keep bool) { s.keepQuarantine.Store(keep) }
+
 // expireQuarantine deletes the blocks that have been in quarantine for Options.Quarantine.
 // It does not ask om again. A block is put here only after a single linearizable response
 // said that the container is fenced and the block unknown (datanode.TestReconcileInPlace).
@@ -113,7 +116,7 @@ func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time)
 		}
 	}
 	c.mu.RUnlock()
-	if len(due) == 0 || broken != nil {
+	if len(due) == 0 || broken != nil || s.keepQuarantine.Load() {
 		return nil
 	}
 	slices.Sort(due)

@@ -36,9 +36,12 @@ func (r *run) audit(ctx context.Context) error {
 		}
 	}
 	if r.cfg.Settle == 0 {
-		return nil
+		return r.checkStore(ctx, false)
 	}
-	return r.settled(ctx)
+	if err := r.settled(ctx); err != nil {
+		return err
+	}
+	return r.checkStore(ctx, true)
 }
 
 // readAll reads every key that ever existed, compares the listings, and returns the version of each

@@ -214,6 +214,7 @@ func (e *episode) audit() string {
 	own, err := e.own.Audit(ctx)
 	e.must(err)
 	undone := e.undo.audit(ctx)
+	e.wantSoundStore()
 	shared := e.shared.History.Acknowledged()
 	if shared < 500 {
 		e.t.Errorf("the episode proves nothing: only %d requests for the shared keys were answered", shared)

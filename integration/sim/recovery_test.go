@@ -29,6 +29,9 @@ func scenario(t *testing.T, test func(*cluster)) {
 		c.createBucket(bucket.Bucket, "", 0)
 		c.put("early")
 		test(c)
+		if _, err := c.admin.ListNodes(c.ctx()); err == nil { // some scenarios end with a store that refuses to serve
+			c.wantSoundMetadata()
+		}
 	})
 }
 

@@ -223,6 +223,7 @@ func (v *vault) tryPoint(at *place.Place, points []backup.Point) map[string][32]
 	v.t.Helper()
 	c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
 	defer c.close()
+	defer c.wantSoundMetadata()
 	return c.contents()
 }
 
@@ -324,4 +325,5 @@ func (c *cluster) awaitRestore(limit time.Duration) {
 		}
 		return err
 	})
+	c.wantSoundStore()
 }

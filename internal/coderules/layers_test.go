@@ -37,6 +37,8 @@ var rules = []rule{
 		why: "the gateway's types are the client's plain structs"},
 	{from: []string{"om/fleet"}, to: []string{"om/membership", "om/blocks", "om/repair", "om/lifecycle", "om/events", "om/secrets", "om/raftnode"},
 		why: "the other parts of om build on the fleet"},
+	{from: []string{"om/check"}, to: []string{"om/...", "client/...", "datanode/...", "internal/crc32c", "internal/s3rules/...", "internal/backup"},
+		why: "the check shares no code with what it checks"},
 	{from: []string{"om/blocks"}, to: []string{"om/repair/...", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
 	{from: []string{"om/repair"}, to: []string{"om/blocks", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
 	{from: []string{"om/membership", "om/history", "om/lifecycle", "om/events", "om/secrets"}, to: []string{"om/fleet", "om/blocks", "om/repair/..."}, why: "om's parts are joined by om alone"},

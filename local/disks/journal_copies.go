@@ -325,7 +325,7 @@ func (s *Set) keepCopies(ctx context.Context) {
 	for ticks.Sleep(ctx, pause) {
 		s.findDeleted(ctx)
 		err := s.addCopies(ctx, "")
-		if err == nil && time.Now().After(due) {
+		if err == nil && (s.scrubSoon.Swap(false) || time.Now().After(due)) {
 			due, err = time.Now().Add(scrubInterval), s.scrub(ctx)
 		}
 		if pause = min(2*pause, shortestPause); err == nil || ctx.Err() != nil {
@@ -405,6 +405,9 @@ func (d *Disk) noteReplacedLog() {
 		d.logReplaced = true
 	}
 }
+
+// ScrubSoon has all copies of the journal compared and repaired in the background, before their time.
+func (s *Set) ScrubSoon() { s.scrubSoon.Store(true) }
 
 // scrub compares all copies of all files, and repairs them from each other.
 func (s *Set) scrub(ctx context.Context) error {

@@ -30,6 +30,12 @@ func (n *Node) scrubLoop() {
 	}
 }
 
+// Scrub verifies the files of the table and the log now, in half of the disk's time. Damage ends the process.
+func (n *Node) Scrub() error { return n.scrub(startRest) }
+
+// Failed reports whether the table is damaged or closed, so that this om can answer nothing any more.
+func (n *Node) Failed() bool { return n.fsm.use((*table.DB).Err) != nil }
+
 // scrub makes one pass over the table and the log. It returns an error only for damage, which is then reported.
 func (n *Node) scrub(rest time.Duration) (err error) {
 	began := time.Now()

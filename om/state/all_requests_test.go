@@ -54,7 +54,7 @@ func checkAllRequestsDrawn(t *testing.T, acknowledged map[string]int) {
 		create_container set_container_state set_container_replicas set_container_shards fence_containers
 		forget_containers register_node set_node_state forget_node
 		init_cluster set_feature_level reserve_ids skip_ids set_token_keys
-		resume_from_copy resume_after_restore expect_backup`)
+		resume_from_copy resume_after_restore expect_backup record_check mend`)
 	fields := (&ompb.Request{}).ProtoReflect().Descriptor().Oneofs().ByName("op").Fields()
 	for i := range fields.Len() {
 		req, name := &ompb.Request{}, string(fields.Get(i).Name())
@@ -138,6 +138,9 @@ func (t *trial) run() {
 			t.changeHabit()
 		}
 		t.step(t.drawStep)
+	}
+	if found, _ := t.m.findings(nil); len(found) > 0 {
+		t.Fatalf("the check of the store finds %v", found)
 	}
 }
 

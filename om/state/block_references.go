@@ -99,6 +99,12 @@ func (c *call) addReference(ref reference, bs []*commonpb.Block) {
 	}
 }
 
+// restoreReference adds ref to a block whose rows are wrong, and counts the block's references again.
+func (c *call) restoreReference(ref reference, b *commonpb.Block) {
+	table.References.Put(c.tx, append(idOf(b).row(), ref...), nil)
+	c.putBlockRow(idOf(b), blockRow{UseOf(c.tx, b.Id).References, b.BlockLength, b.Crc32C})
+}
+
 // removeReference removes ref from the blocks, except those in keep. Blocks without references
 // are deleted.
 func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {

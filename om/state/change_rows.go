@@ -95,6 +95,17 @@ func (c *call) indexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
+// reindex writes the rows again by which a version in table.Versions is found.
+func (c *call) reindex(b *ompb.BucketInfo, v *ompb.KeyInfo) {
+	c.indexVersionID(b, v)
+	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
+	defer it.Close()
+	row := table.ObjectKey(b.Id, v.Key)
+	if v.DeleteMarker && !table.Keys.Has(c.tx, row) && it.Seek(nil) && sameVersion(table.Versions.DecodeHead(it), v) {
+		table.Markers.Put(c.tx, row, orderOf(v).bytes())
+	}
+}
+
 func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	if _, own := parseVersionID(v.VersionId); !own {
 		table.VersionIDs.Delete(c.tx, table.VersionIDKey(b.Id, v.Key, versionName(v)))

@@ -80,6 +80,8 @@ var changes = newHandlers(
 	handle((*call).resumeFromCopy),
 	handle((*call).resumeAfterRestore),
 	handle((*call).expectBackup),
+	handle((*call).recordCheck),
+	handle((*call).mend),
 )
 
 // reads maps each request of kind READ to its handler.

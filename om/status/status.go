@@ -51,6 +51,7 @@ type Facts struct {
 	Jobs        []*ompb.JobStatus
 	Backup      *ompb.BackupState
 
+	Check          *ompb.CheckRecord
 	Contradictions []string // blocks about whose use the metadata contradicts itself
 
 	MassChanges  []string // recent deletions and overwrites of much of a bucket
@@ -79,6 +80,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	s := &ompb.ClusterStatus{
 		Objects: f.Objects, ObjectBytes: f.Stored, Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
 		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs,
+		CheckPassedNs: f.Check.GetPassedNs(), DataCheckPassedNs: f.Check.GetDataPassedNs(),
 	}
 	for _, n := range f.Datanodes {
 		if n.Health != fleet.Dead {
@@ -93,7 +95,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	}
 	for _, check := range []check{
 		restoring, paused,
-		missingObjects, lostContainers, contradictedBlocks, massChanges, writable,
+		missingObjects, lostContainers, contradictedBlocks, failedCheck, massChanges, writable,
 		symptom(deadDatanodes), symptom(failedDisks), fullDisks, underReplicated,
 		shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,

@@ -54,6 +54,7 @@
 //	'r' unsentN bucket u64, target u64, esc(key), id       rows in 'Q' of this version u32, failed ones of them u32
 //	'A' restore (nothing)                                  RestoreInfo
 //	'W' backup (nothing)                                   BackupNeeds
+//	'K' check   (nothing)                                  CheckRecord
 //	'M' applied (nothing)                                  index u64, term u64, Sum: rows u64, hash u64
 //
 // Every value starts with the format byte 0x01. So no value is empty, and the format of every kind

@@ -32,6 +32,7 @@ var (
 	Events     = rowsOf[ompb.EventInfo]('E')
 	Restore    = rowsOf[ompb.RestoreInfo]('A')
 	Backup     = rowsOf[ompb.BackupNeeds]('W')
+	Check      = rowsOf[ompb.CheckRecord]('K')
 	Usage      = decodedOf[ompb.Usage]('q')
 )
 

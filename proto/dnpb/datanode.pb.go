@@ -83,6 +83,56 @@ func (ContainerState) EnumDescriptor() ([]byte, []int) {
 	return file_dnpb_datanode_proto_rawDescGZIP(), []int{0}
 }
 
+// The list comes from memory. An inspection also looks at the disk.
+type ListBlocksRequest_Inspection int32
+
+const (
+	ListBlocksRequest_NONE    ListBlocksRequest_Inspection = 0
+	ListBlocksRequest_FILE    ListBlocksRequest_Inspection = 1 // the log has its name, its header and its length
+	ListBlocksRequest_RECORDS ListBlocksRequest_Inspection = 2 // and all its records are valid; its pages leave the cache, so that later reads use the disk
+)
+
+// Enum value maps for ListBlocksRequest_Inspection.
+var (
+	ListBlocksRequest_Inspection_name = map[int32]string{
+		0: "NONE",
+		1: "FILE",
+		2: "RECORDS",
+	}
+	ListBlocksRequest_Inspection_value = map[string]int32{
+		"NONE":    0,
+		"FILE":    1,
+		"RECORDS": 2,
+	}
+)
+
+func (x ListBlocksRequest_Inspection) Enum() *ListBlocksRequest_Inspection {
+	p := new(ListBlocksRequest_Inspection)
+	*p = x
+	return p
+}
+
+func (x ListBlocksRequest_Inspection) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ListBlocksRequest_Inspection) Descriptor() protoreflect.EnumDescriptor {
+	return file_dnpb_datanode_proto_enumTypes[1].Descriptor()
+}
+
+func (ListBlocksRequest_Inspection) Type() protoreflect.EnumType {
+	return &file_dnpb_datanode_proto_enumTypes[1]
+}
+
+func (x ListBlocksRequest_Inspection) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ListBlocksRequest_Inspection.Descriptor instead.
+func (ListBlocksRequest_Inspection) EnumDescriptor() ([]byte, []int) {
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{6, 0}
+}
+
 // WriteRequest ("dn.Write") appends the payload to an uncommitted block.
 //
 // A payload is at most 4 MiB. Checksum units of 256 KiB are counted from the start of the
@@ -579,13 +629,14 @@ func (x *BlockPiece) GetLength() uint32 {
 
 // ListBlocksRequest ("dn.ListBlocks"): committed blocks of a container in order of local id.
 type ListBlocksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
-	AfterLocal    uint64                 `protobuf:"varint,2,opt,name=after_local,json=afterLocal,proto3" json:"after_local,omitempty"`
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // 0: 1000
-	Token         []byte                 `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`  // secure mode
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`    // as in WriteRequest
-	Shard         uint32                 `protobuf:"varint,6,opt,name=shard,proto3" json:"shard,omitempty"` // as in WriteRequest; lengths and checksums are then those of the pieces
+	state         protoimpl.MessageState       `protogen:"open.v1"`
+	Container     uint64                       `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
+	AfterLocal    uint64                       `protobuf:"varint,2,opt,name=after_local,json=afterLocal,proto3" json:"after_local,omitempty"`
+	Limit         uint32                       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // 0: 1000
+	Token         []byte                       `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`  // secure mode
+	Node          string                       `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`    // as in WriteRequest
+	Shard         uint32                       `protobuf:"varint,6,opt,name=shard,proto3" json:"shard,omitempty"` // as in WriteRequest; lengths and checksums are then those of the pieces
+	Inspect       ListBlocksRequest_Inspection `protobuf:"varint,7,opt,name=inspect,proto3,enum=ozone.datanode.ListBlocksRequest_Inspection" json:"inspect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,10 +713,18 @@ func (x *ListBlocksRequest) GetShard() uint32 {
 	return 0
 }
 
+func (x *ListBlocksRequest) GetInspect() ListBlocksRequest_Inspection {
+	if x != nil {
+		return x.Inspect
+	}
+	return ListBlocksRequest_NONE
+}
+
 type ListBlocksResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Blocks        []*StoredBlock         `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	Truncated     bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Damage        string                 `protobuf:"bytes,3,opt,name=damage,proto3" json:"damage,omitempty"` // after an inspection: what is wrong with the log or its disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -712,6 +771,13 @@ func (x *ListBlocksResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *ListBlocksResponse) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
 }
 
 type StoredBlock struct {
@@ -1360,9 +1426,11 @@ type HeartbeatResponse struct {
 	Adopt bool `protobuf:"varint,360,opt,name=adopt,proto3" json:"adopt,omitempty"`
 	// From the leader: all acknowledged changes are in the raft log up to this index.
 	// Datanodes send it to every om, so that none leads without these changes.
-	Acknowledged  uint64 `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Acknowledged uint64 `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	// From the leader: a check has found a contradiction, so blocks stay in quarantine.
+	DeletionsStopped bool `protobuf:"varint,700,opt,name=deletions_stopped,json=deletionsStopped,proto3" json:"deletions_stopped,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *HeartbeatResponse) Reset() {
@@ -1456,6 +1524,13 @@ func (x *HeartbeatResponse) GetAcknowledged() uint64 {
 		return x.Acknowledged
 	}
 	return 0
+}
+
+func (x *HeartbeatResponse) GetDeletionsStopped() bool {
+	if x != nil {
+		return x.DeletionsStopped
+	}
+	return false
 }
 
 // TokenKey verifies block tokens. It is sent over authenticated, encrypted connections
@@ -2039,7 +2114,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\n" +
 	"BlockPiece\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x02 \x01(\rR\x06length\"\xa8\x01\n" +
+	"\x06length\x18\x02 \x01(\rR\x06length\"\x9f\x02\n" +
 	"\x11ListBlocksRequest\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x1f\n" +
 	"\vafter_local\x18\x02 \x01(\x04R\n" +
@@ -2047,10 +2122,17 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\fR\x05token\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
-	"\x05shard\x18\x06 \x01(\rR\x05shard\"g\n" +
+	"\x05shard\x18\x06 \x01(\rR\x05shard\x12F\n" +
+	"\ainspect\x18\a \x01(\x0e2,.ozone.datanode.ListBlocksRequest.InspectionR\ainspect\"-\n" +
+	"\n" +
+	"Inspection\x12\b\n" +
+	"\x04NONE\x10\x00\x12\b\n" +
+	"\x04FILE\x10\x01\x12\v\n" +
+	"\aRECORDS\x10\x02\"\x7f\n" +
 	"\x12ListBlocksResponse\x123\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x1b.ozone.datanode.StoredBlockR\x06blocks\x12\x1c\n" +
-	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"S\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x16\n" +
+	"\x06damage\x18\x03 \x01(\tR\x06damage\"S\n" +
 	"\vStoredBlock\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\x04R\x05local\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12\x16\n" +
@@ -2115,7 +2197,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\bcapacity\x18\x03 \x01(\x04R\bcapacity\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tremaining\x18\x05 \x01(\x04R\tremaining\x12\x16\n" +
-	"\x06device\x18\a \x01(\x04R\x06device\"\xc8\x02\n" +
+	"\x06device\x18\a \x01(\x04R\x06device\"\xf6\x02\n" +
 	"\x11HeartbeatResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -2127,7 +2209,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x04term\x18x \x01(\x04R\x04term\x12\x1b\n" +
 	"\brecovery\x18\x82\x01 \x01(\x04R\brecovery\x12\x15\n" +
 	"\x05adopt\x18\xe8\x02 \x01(\bR\x05adopt\x12\"\n" +
-	"\facknowledged\x18n \x01(\x04R\facknowledged\"Q\n" +
+	"\facknowledged\x18n \x01(\x04R\facknowledged\x12,\n" +
+	"\x11deletions_stopped\x18\xbc\x05 \x01(\bR\x10deletionsStopped\"Q\n" +
 	"\bTokenKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1d\n" +
@@ -2188,63 +2271,65 @@ func file_dnpb_datanode_proto_rawDescGZIP() []byte {
 	return file_dnpb_datanode_proto_rawDescData
 }
 
-var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_dnpb_datanode_proto_goTypes = []any{
-	(ContainerState)(0),        // 0: ozone.datanode.ContainerState
-	(*WriteRequest)(nil),       // 1: ozone.datanode.WriteRequest
-	(*WriteResponse)(nil),      // 2: ozone.datanode.WriteResponse
-	(*ReadRequest)(nil),        // 3: ozone.datanode.ReadRequest
-	(*ReadResponse)(nil),       // 4: ozone.datanode.ReadResponse
-	(*BlockLocation)(nil),      // 5: ozone.datanode.BlockLocation
-	(*BlockPiece)(nil),         // 6: ozone.datanode.BlockPiece
-	(*ListBlocksRequest)(nil),  // 7: ozone.datanode.ListBlocksRequest
-	(*ListBlocksResponse)(nil), // 8: ozone.datanode.ListBlocksResponse
-	(*StoredBlock)(nil),        // 9: ozone.datanode.StoredBlock
-	(*ContainerReport)(nil),    // 10: ozone.datanode.ContainerReport
-	(*Heartbeat)(nil),          // 11: ozone.datanode.Heartbeat
-	(*OrderFailure)(nil),       // 12: ozone.datanode.OrderFailure
-	(*BadBlock)(nil),           // 13: ozone.datanode.BadBlock
-	(*Disk)(nil),               // 14: ozone.datanode.Disk
-	(*HeartbeatResponse)(nil),  // 15: ozone.datanode.HeartbeatResponse
-	(*TokenKey)(nil),           // 16: ozone.datanode.TokenKey
-	(*BlockToken)(nil),         // 17: ozone.datanode.BlockToken
-	(*Order)(nil),              // 18: ozone.datanode.Order
-	(*ReconcileContainer)(nil), // 19: ozone.datanode.ReconcileContainer
-	(*DeleteContainer)(nil),    // 20: ozone.datanode.DeleteContainer
-	(*DeleteBlocks)(nil),       // 21: ozone.datanode.DeleteBlocks
-	(*CloseContainer)(nil),     // 22: ozone.datanode.CloseContainer
-	(*commonpb.BlockID)(nil),   // 23: ozone.common.BlockID
-	(*commonpb.Node)(nil),      // 24: ozone.common.Node
+	(ContainerState)(0),               // 0: ozone.datanode.ContainerState
+	(ListBlocksRequest_Inspection)(0), // 1: ozone.datanode.ListBlocksRequest.Inspection
+	(*WriteRequest)(nil),              // 2: ozone.datanode.WriteRequest
+	(*WriteResponse)(nil),             // 3: ozone.datanode.WriteResponse
+	(*ReadRequest)(nil),               // 4: ozone.datanode.ReadRequest
+	(*ReadResponse)(nil),              // 5: ozone.datanode.ReadResponse
+	(*BlockLocation)(nil),             // 6: ozone.datanode.BlockLocation
+	(*BlockPiece)(nil),                // 7: ozone.datanode.BlockPiece
+	(*ListBlocksRequest)(nil),         // 8: ozone.datanode.ListBlocksRequest
+	(*ListBlocksResponse)(nil),        // 9: ozone.datanode.ListBlocksResponse
+	(*StoredBlock)(nil),               // 10: ozone.datanode.StoredBlock
+	(*ContainerReport)(nil),           // 11: ozone.datanode.ContainerReport
+	(*Heartbeat)(nil),                 // 12: ozone.datanode.Heartbeat
+	(*OrderFailure)(nil),              // 13: ozone.datanode.OrderFailure
+	(*BadBlock)(nil),                  // 14: ozone.datanode.BadBlock
+	(*Disk)(nil),                      // 15: ozone.datanode.Disk
+	(*HeartbeatResponse)(nil),         // 16: ozone.datanode.HeartbeatResponse
+	(*TokenKey)(nil),                  // 17: ozone.datanode.TokenKey
+	(*BlockToken)(nil),                // 18: ozone.datanode.BlockToken
+	(*Order)(nil),                     // 19: ozone.datanode.Order
+	(*ReconcileContainer)(nil),        // 20: ozone.datanode.ReconcileContainer
+	(*DeleteContainer)(nil),           // 21: ozone.datanode.DeleteContainer
+	(*DeleteBlocks)(nil),              // 22: ozone.datanode.DeleteBlocks
+	(*CloseContainer)(nil),            // 23: ozone.datanode.CloseContainer
+	(*commonpb.BlockID)(nil),          // 24: ozone.common.BlockID
+	(*commonpb.Node)(nil),             // 25: ozone.common.Node
 }
 var file_dnpb_datanode_proto_depIdxs = []int32{
-	23, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
-	23, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
-	5,  // 2: ozone.datanode.ReadResponse.location:type_name -> ozone.datanode.BlockLocation
-	6,  // 3: ozone.datanode.BlockLocation.pieces:type_name -> ozone.datanode.BlockPiece
-	9,  // 4: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
-	0,  // 5: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
-	24, // 6: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
-	10, // 7: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
-	14, // 8: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
-	12, // 9: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
-	13, // 10: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
-	10, // 11: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
-	23, // 12: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	18, // 13: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
-	16, // 14: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
-	23, // 15: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
-	21, // 16: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
-	22, // 17: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
-	19, // 18: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
-	20, // 19: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
-	24, // 20: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
-	23, // 21: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	24, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
+	24, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
+	6,  // 2: ozone.datanode.ReadResponse.location:type_name -> ozone.datanode.BlockLocation
+	7,  // 3: ozone.datanode.BlockLocation.pieces:type_name -> ozone.datanode.BlockPiece
+	1,  // 4: ozone.datanode.ListBlocksRequest.inspect:type_name -> ozone.datanode.ListBlocksRequest.Inspection
+	10, // 5: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
+	0,  // 6: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
+	25, // 7: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
+	11, // 8: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
+	15, // 9: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
+	13, // 10: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
+	14, // 11: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
+	11, // 12: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
+	24, // 13: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
+	19, // 14: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	17, // 15: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
+	24, // 16: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
+	22, // 17: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
+	23, // 18: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
+	20, // 19: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
+	21, // 20: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
+	25, // 21: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
+	24, // 22: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_dnpb_datanode_proto_init() }
@@ -2263,7 +2348,7 @@ func file_dnpb_datanode_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dnpb_datanode_proto_rawDesc), len(file_dnpb_datanode_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,

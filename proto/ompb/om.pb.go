@@ -408,6 +408,9 @@ type Request struct {
 	//	*Request_GetBackupState
 	//	*Request_ResumeAfterRestore
 	//	*Request_ExpectBackup
+	//	*Request_CheckStore
+	//	*Request_RecordCheck
+	//	*Request_Mend
 	//	*Request_PlanUndo
 	//	*Request_ListAccidents
 	//	*Request_RestoreKeys
@@ -1321,6 +1324,33 @@ func (x *Request) GetExpectBackup() *ExpectBackup {
 	return nil
 }
 
+func (x *Request) GetCheckStore() *CheckStore {
+	if x != nil {
+		if x, ok := x.Op.(*Request_CheckStore); ok {
+			return x.CheckStore
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetRecordCheck() *RecordCheck {
+	if x != nil {
+		if x, ok := x.Op.(*Request_RecordCheck); ok {
+			return x.RecordCheck
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetMend() *Mend {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Mend); ok {
+			return x.Mend
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetPlanUndo() *PlanUndo {
 	if x != nil {
 		if x, ok := x.Op.(*Request_PlanUndo); ok {
@@ -1814,6 +1844,18 @@ type Request_ExpectBackup struct {
 	ExpectBackup *ExpectBackup `protobuf:"bytes,620,opt,name=expect_backup,json=expectBackup,proto3,oneof"`
 }
 
+type Request_CheckStore struct {
+	CheckStore *CheckStore `protobuf:"bytes,700,opt,name=check_store,json=checkStore,proto3,oneof"`
+}
+
+type Request_RecordCheck struct {
+	RecordCheck *RecordCheck `protobuf:"bytes,701,opt,name=record_check,json=recordCheck,proto3,oneof"`
+}
+
+type Request_Mend struct {
+	Mend *Mend `protobuf:"bytes,702,opt,name=mend,proto3,oneof"`
+}
+
 type Request_PlanUndo struct {
 	PlanUndo *PlanUndo `protobuf:"bytes,220,opt,name=plan_undo,json=planUndo,proto3,oneof"`
 }
@@ -2050,6 +2092,12 @@ func (*Request_ResumeAfterRestore) isRequest_Op() {}
 
 func (*Request_ExpectBackup) isRequest_Op() {}
 
+func (*Request_CheckStore) isRequest_Op() {}
+
+func (*Request_RecordCheck) isRequest_Op() {}
+
+func (*Request_Mend) isRequest_Op() {}
+
 func (*Request_PlanUndo) isRequest_Op() {}
 
 func (*Request_ListAccidents) isRequest_Op() {}
@@ -2196,6 +2244,7 @@ type Response struct {
 	//	*Response_Snapshot
 	//	*Response_Snapshots
 	//	*Response_Diff
+	//	*Response_Check
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2623,6 +2672,15 @@ func (x *Response) GetDiff() *KeyDiff {
 	return nil
 }
 
+func (x *Response) GetCheck() *CheckReport {
+	if x != nil {
+		if x, ok := x.Result.(*Response_Check); ok {
+			return x.Check
+		}
+	}
+	return nil
+}
+
 type isResponse_Result interface {
 	isResponse_Result()
 }
@@ -2795,6 +2853,10 @@ type Response_Diff struct {
 	Diff *KeyDiff `protobuf:"bytes,225,opt,name=diff,proto3,oneof"`
 }
 
+type Response_Check struct {
+	Check *CheckReport `protobuf:"bytes,700,opt,name=check,proto3,oneof"`
+}
+
 func (*Response_Volume) isResponse_Result() {}
 
 func (*Response_Volumes) isResponse_Result() {}
@@ -2878,6 +2940,8 @@ func (*Response_Snapshot) isResponse_Result() {}
 func (*Response_Snapshots) isResponse_Result() {}
 
 func (*Response_Diff) isResponse_Result() {}
+
+func (*Response_Check) isResponse_Result() {}
 
 type CreateVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11464,23 +11528,25 @@ func (*GetStatus) Descriptor() ([]byte, []int) {
 }
 
 type ClusterStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Problems      []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`                           // the worst first; none: everything is fine
-	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                            // all versions
-	ObjectBytes   uint64                 `protobuf:"varint,3,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"` // their sizes, without replicas
-	UsedBytes     uint64                 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`       // of the datanodes' disks, with replicas
-	FreeBytes     uint64                 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	CapacityBytes uint64                 `protobuf:"varint,6,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
-	FullNs        int64                  `protobuf:"varint,7,opt,name=full_ns,json=fullNs,proto3" json:"full_ns,omitempty"` // when the disks will be full at the present rate; 0: unknown or far away
-	Oms           uint32                 `protobuf:"varint,8,opt,name=oms,proto3" json:"oms,omitempty"`
-	Datanodes     uint32                 `protobuf:"varint,9,opt,name=datanodes,proto3" json:"datanodes,omitempty"`
-	TimeNs        int64                  `protobuf:"varint,10,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
-	History       []*SpaceSample         `protobuf:"bytes,11,rep,name=history,proto3" json:"history,omitempty"`                       // of at most a week, the oldest first
-	Copies        uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`                        // copies and repairs of containers in progress
-	CopyBytes     uint64                 `protobuf:"varint,13,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"` // estimated bytes of these
-	Encoding      *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Jobs          []*JobStatus           `protobuf:"bytes,201,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	PastBytes     uint64                 `protobuf:"varint,420,opt,name=past_bytes,json=pastBytes,proto3" json:"past_bytes,omitempty"` // sizes of the past versions of all buckets, without replicas
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Problems          []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`                           // the worst first; none: everything is fine
+	Objects           uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                            // all versions
+	ObjectBytes       uint64                 `protobuf:"varint,3,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"` // their sizes, without replicas
+	UsedBytes         uint64                 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`       // of the datanodes' disks, with replicas
+	FreeBytes         uint64                 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	CapacityBytes     uint64                 `protobuf:"varint,6,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
+	FullNs            int64                  `protobuf:"varint,7,opt,name=full_ns,json=fullNs,proto3" json:"full_ns,omitempty"` // when the disks will be full at the present rate; 0: unknown or far away
+	Oms               uint32                 `protobuf:"varint,8,opt,name=oms,proto3" json:"oms,omitempty"`
+	Datanodes         uint32                 `protobuf:"varint,9,opt,name=datanodes,proto3" json:"datanodes,omitempty"`
+	TimeNs            int64                  `protobuf:"varint,10,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
+	History           []*SpaceSample         `protobuf:"bytes,11,rep,name=history,proto3" json:"history,omitempty"`                       // of at most a week, the oldest first
+	Copies            uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`                        // copies and repairs of containers in progress
+	CopyBytes         uint64                 `protobuf:"varint,13,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"` // estimated bytes of these
+	Encoding          *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Jobs              []*JobStatus           `protobuf:"bytes,201,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	PastBytes         uint64                 `protobuf:"varint,420,opt,name=past_bytes,json=pastBytes,proto3" json:"past_bytes,omitempty"`                             // sizes of the past versions of all buckets, without replicas
+	CheckPassedNs     int64                  `protobuf:"varint,700,opt,name=check_passed_ns,json=checkPassedNs,proto3" json:"check_passed_ns,omitempty"`               // as in CheckRecord
+	DataCheckPassedNs int64                  `protobuf:"varint,701,opt,name=data_check_passed_ns,json=dataCheckPassedNs,proto3" json:"data_check_passed_ns,omitempty"` // likewise
 	// Only a store on several disks of one machine has the next two.
 	Disks         []*StoreDisk `protobuf:"bytes,450,rep,name=disks,proto3" json:"disks,omitempty"`
 	RoomBytes     uint64       `protobuf:"varint,451,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"` // the size of the large objects that still fit
@@ -11626,6 +11692,20 @@ func (x *ClusterStatus) GetJobs() []*JobStatus {
 func (x *ClusterStatus) GetPastBytes() uint64 {
 	if x != nil {
 		return x.PastBytes
+	}
+	return 0
+}
+
+func (x *ClusterStatus) GetCheckPassedNs() int64 {
+	if x != nil {
+		return x.CheckPassedNs
+	}
+	return 0
+}
+
+func (x *ClusterStatus) GetDataCheckPassedNs() int64 {
+	if x != nil {
+		return x.DataCheckPassedNs
 	}
 	return 0
 }
@@ -18633,7 +18713,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x0fompb/jobs.proto\"\xd4;\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\"\x8c=\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18763,7 +18843,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12O\n" +
 	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12Y\n" +
 	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\x06\x82\xb5\x18\x02\b\x02H\x00R\x12resumeAfterRestore\x12F\n" +
-	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\x06\x82\xb5\x18\x02\b\x02H\x00R\fexpectBackup\x12:\n" +
+	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\x06\x82\xb5\x18\x02\b\x02H\x00R\fexpectBackup\x12B\n" +
+	"\vcheck_store\x18\xbc\x05 \x01(\v2\x14.ozone.om.CheckStoreB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\n" +
+	"checkStore\x12C\n" +
+	"\frecord_check\x18\xbd\x05 \x01(\v2\x15.ozone.om.RecordCheckB\x06\x82\xb5\x18\x02\b\x03H\x00R\vrecordCheck\x12-\n" +
+	"\x04mend\x18\xbe\x05 \x01(\v2\x0e.ozone.om.MendB\x06\x82\xb5\x18\x02\b\x03H\x00R\x04mend\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12I\n" +
 	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\vrestoreKeys\x12F\n" +
@@ -18797,7 +18881,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\x8c\x11\n" +
+	"\x05LOCAL\x10\x05\"\xbc\x11\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -18844,7 +18928,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\adropped\x18\xde\x01 \x01(\v2\x11.ozone.om.DroppedH\x00R\adropped\x125\n" +
 	"\bsnapshot\x18\xdf\x01 \x01(\v2\x16.ozone.om.SnapshotInfoH\x00R\bsnapshot\x127\n" +
 	"\tsnapshots\x18\xe0\x01 \x01(\v2\x16.ozone.om.SnapshotListH\x00R\tsnapshots\x12(\n" +
-	"\x04diff\x18\xe1\x01 \x01(\v2\x11.ozone.om.KeyDiffH\x00R\x04diffB\b\n" +
+	"\x04diff\x18\xe1\x01 \x01(\v2\x11.ozone.om.KeyDiffH\x00R\x04diff\x12.\n" +
+	"\x05check\x18\xbc\x05 \x01(\v2\x15.ozone.om.CheckReportH\x00R\x05checkB\b\n" +
 	"\x06result\"<\n" +
 	"\fCreateVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
@@ -19716,7 +19801,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tListNodes\"4\n" +
 	"\bNodeList\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"\v\n" +
-	"\tGetStatus\"\xf7\x04\n" +
+	"\tGetStatus\"\xd2\x05\n" +
 	"\rClusterStatus\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12!\n" +
@@ -19738,7 +19823,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bencoding\x18\xc8\x01 \x01(\v2\x18.ozone.om.EncodingReportR\bencoding\x12(\n" +
 	"\x04jobs\x18\xc9\x01 \x03(\v2\x13.ozone.om.JobStatusR\x04jobs\x12\x1e\n" +
 	"\n" +
-	"past_bytes\x18\xa4\x03 \x01(\x04R\tpastBytes\x12*\n" +
+	"past_bytes\x18\xa4\x03 \x01(\x04R\tpastBytes\x12'\n" +
+	"\x0fcheck_passed_ns\x18\xbc\x05 \x01(\x03R\rcheckPassedNs\x120\n" +
+	"\x14data_check_passed_ns\x18\xbd\x05 \x01(\x03R\x11dataCheckPassedNs\x12*\n" +
 	"\x05disks\x18\xc2\x03 \x03(\v2\x13.ozone.om.StoreDiskR\x05disks\x12\x1e\n" +
 	"\n" +
 	"room_bytes\x18\xc3\x03 \x01(\x04R\troomBytes\"\xdc\x01\n" +
@@ -20604,20 +20691,24 @@ var file_ompb_om_proto_goTypes = []any{
 	(*GetBackupState)(nil),            // 220: ozone.om.GetBackupState
 	(*ResumeAfterRestore)(nil),        // 221: ozone.om.ResumeAfterRestore
 	(*ExpectBackup)(nil),              // 222: ozone.om.ExpectBackup
-	(*commonpb.Error)(nil),            // 223: ozone.common.Error
-	(*BackupState)(nil),               // 224: ozone.om.BackupState
-	(*JobLease)(nil),                  // 225: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 226: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 227: ozone.om.UnsentList
-	(*TargetAddress)(nil),             // 228: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 229: ozone.common.Block
-	(*commonpb.Node)(nil),             // 230: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 231: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 232: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 233: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 234: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 235: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 236: google.protobuf.FieldOptions
+	(*CheckStore)(nil),                // 223: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 224: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 225: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 226: ozone.common.Error
+	(*BackupState)(nil),               // 227: ozone.om.BackupState
+	(*JobLease)(nil),                  // 228: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 229: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 230: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 231: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 232: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 233: ozone.common.Block
+	(*commonpb.Node)(nil),             // 234: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 235: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 236: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 237: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 238: ozone.om.JobStatus
+	(*ReplicationRule)(nil),           // 239: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 240: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20704,303 +20795,307 @@ var file_ompb_om_proto_depIdxs = []int32{
 	220, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
 	221, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	222, // 83: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	169, // 84: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	166, // 85: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	174, // 86: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	176, // 87: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	178, // 88: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	179, // 89: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	180, // 90: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	181, // 91: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	182, // 92: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	183, // 93: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	184, // 94: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	188, // 95: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	191, // 96: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	194, // 97: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	195, // 98: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	196, // 99: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	197, // 100: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 101: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	223, // 102: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 103: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 104: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 105: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 106: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 107: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	53,  // 108: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	58,  // 109: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	55,  // 110: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 111: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	66,  // 112: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	69,  // 113: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	71,  // 114: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	75,  // 115: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	77,  // 116: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	106, // 117: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	102, // 118: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 119: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	146, // 120: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	151, // 121: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 122: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	82,  // 123: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	87,  // 124: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	92,  // 125: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	115, // 126: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 127: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	224, // 128: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	162, // 129: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	96,  // 130: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	157, // 131: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 132: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	108, // 133: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	225, // 134: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	226, // 135: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	227, // 136: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 137: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	170, // 138: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	167, // 139: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	175, // 140: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	177, // 141: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	186, // 142: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	185, // 143: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	189, // 144: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	20,  // 145: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 146: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 147: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 148: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 149: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 150: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 151: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 152: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 153: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 154: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	202, // 155: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 156: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	165, // 157: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	193, // 158: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 159: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 160: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 161: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 162: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 163: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 164: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 165: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 166: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 167: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 168: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 169: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	187, // 170: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 171: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	228, // 172: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	203, // 173: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 174: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	204, // 175: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 176: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 177: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	205, // 178: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 179: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 180: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	206, // 181: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	207, // 182: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	208, // 183: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 184: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	201, // 185: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 186: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 187: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	229, // 188: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 189: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 190: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 191: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 192: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 193: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	14,  // 194: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 195: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 196: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	229, // 197: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 198: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 199: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 200: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 201: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 202: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	164, // 203: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 204: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 205: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	209, // 206: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	230, // 207: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	231, // 208: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 209: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 210: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 211: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 212: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 213: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 214: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 215: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 216: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 217: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	223, // 218: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 219: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 220: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 221: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 222: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 223: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 224: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 225: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 226: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 227: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	164, // 228: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 229: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 230: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 231: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 232: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	210, // 233: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 234: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 235: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 236: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 237: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 238: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 239: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 240: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 241: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 242: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 243: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 244: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 245: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 246: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 247: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 248: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	14,  // 249: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 250: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 251: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	229, // 252: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 253: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	229, // 254: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 255: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 256: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 257: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 258: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 259: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 260: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 261: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 262: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 263: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 264: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 265: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	78,  // 266: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	232, // 267: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	230, // 268: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	231, // 269: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	232, // 270: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	232, // 271: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	229, // 272: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	233, // 273: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 274: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	231, // 275: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	233, // 276: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 277: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 278: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	230, // 279: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 280: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	211, // 281: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 282: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	212, // 283: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	213, // 284: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	214, // 285: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 286: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 287: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 288: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 289: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 290: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 291: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 292: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	215, // 293: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	216, // 294: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 295: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	232, // 296: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 297: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 298: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 299: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	230, // 300: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 301: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 302: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	112, // 303: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 304: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 305: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	234, // 306: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 307: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 308: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 309: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 310: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 311: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	3,   // 312: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 313: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	231, // 314: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	233, // 315: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	230, // 316: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	231, // 317: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 318: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	232, // 319: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 320: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 321: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 322: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 323: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 324: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 325: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 326: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 327: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 328: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 329: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 330: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 331: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 332: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 333: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 334: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 335: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 336: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 337: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 338: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 339: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	171, // 340: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	173, // 341: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 342: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	223, // 343: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 344: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 345: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	223, // 346: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 347: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 348: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 349: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 350: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 351: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 352: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 353: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 354: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 355: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 356: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 357: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 358: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 359: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 360: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 361: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 362: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 363: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 364: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 365: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 366: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 367: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 368: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	235, // 369: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 370: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 371: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 372: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	236, // 373: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	236, // 374: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 375: ozone.om.operation:type_name -> ozone.om.Operation
-	376, // [376:376] is the sub-list for method output_type
-	376, // [376:376] is the sub-list for method input_type
-	375, // [375:376] is the sub-list for extension type_name
-	373, // [373:375] is the sub-list for extension extendee
-	0,   // [0:373] is the sub-list for field type_name
+	223, // 84: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	224, // 85: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	225, // 86: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	169, // 87: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	166, // 88: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	174, // 89: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	176, // 90: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	178, // 91: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	179, // 92: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	180, // 93: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	181, // 94: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	182, // 95: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	183, // 96: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	184, // 97: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	188, // 98: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	191, // 99: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	194, // 100: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	195, // 101: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	196, // 102: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	197, // 103: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 104: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	226, // 105: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 106: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 107: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 108: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 109: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 110: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	53,  // 111: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	58,  // 112: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	55,  // 113: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 114: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	66,  // 115: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	69,  // 116: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	71,  // 117: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	75,  // 118: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	77,  // 119: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	106, // 120: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	102, // 121: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 122: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	146, // 123: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	151, // 124: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 125: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	82,  // 126: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	87,  // 127: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	92,  // 128: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	115, // 129: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 130: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	227, // 131: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	162, // 132: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	96,  // 133: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	157, // 134: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 135: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	108, // 136: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	228, // 137: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	229, // 138: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	230, // 139: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 140: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	170, // 141: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	167, // 142: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	175, // 143: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	177, // 144: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	186, // 145: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	185, // 146: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	189, // 147: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	231, // 148: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 149: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 150: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 151: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 152: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 153: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 154: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 155: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 156: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 157: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 158: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	202, // 159: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 160: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	165, // 161: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	193, // 162: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 163: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 164: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 165: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 166: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 167: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 168: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 169: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 170: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 171: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 172: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 173: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	187, // 174: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 175: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	232, // 176: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	203, // 177: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 178: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	204, // 179: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 180: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 181: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	205, // 182: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 183: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 184: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	206, // 185: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	207, // 186: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	208, // 187: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 188: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	201, // 189: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 190: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 191: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	233, // 192: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 193: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 194: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 195: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 196: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 197: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	14,  // 198: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 199: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 200: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	233, // 201: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 202: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 203: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 204: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 205: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 206: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	164, // 207: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 208: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 209: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	209, // 210: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	234, // 211: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	235, // 212: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 213: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 214: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 215: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 216: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 217: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 218: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 219: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 220: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 221: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	226, // 222: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 223: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 224: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 225: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 226: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 227: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 228: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 229: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 230: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 231: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	164, // 232: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 233: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 234: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 235: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 236: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	210, // 237: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 238: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 239: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 240: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 241: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 242: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 243: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 244: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 245: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 246: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 247: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 248: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 249: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 250: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 251: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 252: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	14,  // 253: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 254: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 255: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	233, // 256: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 257: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	233, // 258: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 259: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 260: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 261: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 262: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 263: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 264: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 265: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 266: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 267: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 268: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 269: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	78,  // 270: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	236, // 271: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	234, // 272: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	235, // 273: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	236, // 274: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	236, // 275: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	233, // 276: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	237, // 277: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 278: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	235, // 279: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	237, // 280: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 281: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 282: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	234, // 283: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 284: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	211, // 285: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 286: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	212, // 287: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	213, // 288: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	214, // 289: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 290: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 291: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 292: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 293: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 294: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 295: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 296: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	215, // 297: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	216, // 298: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 299: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	236, // 300: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 301: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 302: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 303: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	234, // 304: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 305: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 306: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	112, // 307: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 308: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 309: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	238, // 310: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 311: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 312: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 313: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 314: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 315: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	3,   // 316: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 317: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	235, // 318: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	237, // 319: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	234, // 320: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	235, // 321: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	140, // 322: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	236, // 323: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	141, // 324: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	146, // 325: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 326: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	154, // 327: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	153, // 328: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	153, // 329: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	159, // 330: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 331: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 332: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	160, // 333: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	187, // 334: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 335: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	167, // 336: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	168, // 337: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 338: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	164, // 339: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	164, // 340: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	172, // 341: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	171, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	171, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	171, // 344: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	173, // 345: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 346: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	226, // 347: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 348: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 349: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	226, // 350: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 351: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 352: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 353: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 354: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 355: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 356: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 357: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 358: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 359: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 360: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 361: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 362: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 363: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 364: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 365: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 366: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 367: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 368: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 369: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 370: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 371: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 372: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	239, // 373: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 374: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 375: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 376: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	240, // 377: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	240, // 378: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 379: ozone.om.operation:type_name -> ozone.om.Operation
+	380, // [380:380] is the sub-list for method output_type
+	380, // [380:380] is the sub-list for method input_type
+	379, // [379:380] is the sub-list for extension type_name
+	377, // [377:379] is the sub-list for extension extendee
+	0,   // [0:377] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21010,6 +21105,7 @@ func file_ompb_om_proto_init() {
 	}
 	file_ompb_backup_proto_init()
 	file_ompb_bucket_replication_proto_init()
+	file_ompb_check_proto_init()
 	file_ompb_jobs_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_CreateVolume)(nil),
@@ -21096,6 +21192,9 @@ func file_ompb_om_proto_init() {
 		(*Request_GetBackupState)(nil),
 		(*Request_ResumeAfterRestore)(nil),
 		(*Request_ExpectBackup)(nil),
+		(*Request_CheckStore)(nil),
+		(*Request_RecordCheck)(nil),
+		(*Request_Mend)(nil),
 		(*Request_PlanUndo)(nil),
 		(*Request_ListAccidents)(nil),
 		(*Request_RestoreKeys)(nil),
@@ -21157,6 +21256,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Snapshot)(nil),
 		(*Response_Snapshots)(nil),
 		(*Response_Diff)(nil),
+		(*Response_Check)(nil),
 	}
 	file_ompb_om_proto_msgTypes[16].OneofWrappers = []any{
 		(*UsageScope_Bucket)(nil),

@@ -76,6 +76,20 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 	return h, err
 }
 
+// DamagedHeaderCopy returns the good copy in a file header and the offset of the other one, if only one is valid.
+func DamagedHeaderCopy(b []byte) (good []byte, damaged int64) {
+	first, second := b[:fileHeaderLen], b[headerCopy:headerCopy+fileHeaderLen]
+	_, errFirst := parseHeaderCopy(first)
+	_, errSecond := parseHeaderCopy(second)
+	switch {
+	case errFirst == nil && errSecond != nil:
+		return first, headerCopy
+	case errFirst != nil && errSecond == nil:
+		return second, 0
+	}
+	return nil, 0
+}
+
 func parseHeaderCopy(b []byte) (FileHeader, error) {
 	le := binary.LittleEndian
 	if err := logPreamble.Check(b); err != nil {
@@ -113,10 +127,11 @@ func (r *Record) PayloadAt(off int64) int64 {
 
 // End returns the offset of the record after one at off.
 func (r *Record) End(off int64) int64 {
-	return alignUp(r.PayloadAt(off) + int64(r.PayloadLen))
+	return AlignUp(r.PayloadAt(off) + int64(r.PayloadLen))
 }
 
-func alignUp(n int64) int64 { return (n + align - 1) &^ (align - 1) }
+// AlignUp returns the first offset from n on at which a record can begin.
+func AlignUp(n int64) int64 { return (n + align - 1) &^ (align - 1) }
 
 // Append appends the header and the table to dst, encoded for offset off of the log with this
 // salt. The payload must follow them.

@@ -57,7 +57,7 @@ func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result,
 	}
 	s.size = size
 	if size < from {
-		return Result{End: alignUp(size), Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
+		return Result{End: AlignUp(size), Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
 	}
 	for off := from; off < size; {
 		if off, err = s.step(off); err != nil {
@@ -137,9 +137,9 @@ func (s *scanner) finish(from int64) (Result, error) {
 			}
 		}
 	}
-	res.End = min(res.End, alignUp(cut))
+	res.End = min(res.End, AlignUp(cut))
 	if len(res.Corrupt) > 0 {
-		res.End = alignUp(s.size)
+		res.End = AlignUp(s.size)
 	}
 	return res, nil
 }

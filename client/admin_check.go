@@ -1,0 +1,32 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// CheckOptions configure Check.
+type CheckOptions struct {
+	ReadData        bool               // read every byte of every copy
+	ResumeDeletions bool               // let the store delete bytes, whatever the check finds
+	Progress        func(done float64) // gets a number from 0 to 1, several times a second; may be nil
+}
+
+// Check has om's leader check the whole store, and returns the report. What the check finds is no error. If ctx ends,
+// the check goes on, and the status shows its result.
+func (c *Client) Check(ctx context.Context, o CheckOptions) (*ompb.CheckReport, error) {
+	req := &ompb.CheckStore{Id: rand.Text(), ReadData: o.ReadData, ResumeDeletions: o.ResumeDeletions}
+	for {
+		resp, err := c.submit(ctx, ompb.New(req))
+		if err != nil {
+			return nil, err
+		}
+		if report := resp.GetCheck(); report.GetFinishedNs() != 0 {
+			return report, nil
+		} else if o.Progress != nil {
+			o.Progress(report.GetProgress())
+		}
+	}
+}

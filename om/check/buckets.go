@@ -1,0 +1,188 @@
+// Buckets, their histories, and the counters of both.
+
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// amount is the value of a counter. For a volume, objects is the number of its buckets.
+type amount struct{ objects, bytes int64 }
+
+func (a amount) plus(b amount) amount { return amount{a.objects + b.objects, a.bytes + b.bytes} }
+
+// bucket is what a pass remembers of a bucket.
+type bucket struct {
+	volume, owner string
+	deleted       bool
+	used          amount
+	snapshots     uint32 // according to its history, less the rows that were found
+}
+
+// loadBuckets reads the buckets before all other rows. The pass reports those that cannot be decoded.
+func (p *pass) loadBuckets() {
+	add := func(b *ompb.BucketInfo, deleted bool) {
+		path := "/" + b.Volume + "/" + b.Name
+		if p.buckets[b.Id] != nil || b.Id >= nextID(p.rows, "bucket") {
+			p.invalid(path, "a bucket has the id %d, which om has not given to it", b.Id)
+		}
+		p.buckets[b.Id], p.names[b.Id] = &bucket{volume: b.Volume, owner: b.Owner, deleted: deleted}, path
+	}
+	for _, value := range p.rows.StoredRows([]byte{bucketTable}, nil) {
+		if b := (&ompb.BucketInfo{}); len(value) > 0 && proto.Unmarshal(value[1:], b) == nil {
+			add(b, false)
+		}
+	}
+	for _, value := range p.rows.StoredRows([]byte{historyTable}, nil) {
+		if h := (&ompb.BucketHistory{}); len(value) > 0 && proto.Unmarshal(value[1:], h) == nil && h.Deleted != nil {
+			add(h.Deleted, true)
+		}
+	}
+}
+
+// use adds a version or an upload to the usage of its bucket.
+func (p *pass) use(id uint64, a amount, name func() string) {
+	if b := p.buckets[id]; b != nil && !b.deleted {
+		b.used = b.used.plus(a)
+		return
+	}
+	p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of an object does not exist"), name())
+}
+
+func (p *pass) tally(counter []byte, a amount) {
+	p.counted[string(counter)] = p.counted[string(counter)].plus(a)
+}
+
+func (p *pass) bucket(row, value []byte) error {
+	var b ompb.BucketInfo
+	if err := proto.Unmarshal(value, &b); err != nil {
+		return err
+	}
+	name := func() string { return p.names.bucket(b.Id) }
+	if string(row) != b.Volume+"\x00"+b.Name {
+		p.invalid(name(), "a bucket is in the row %q", row)
+	}
+	if b.S3 {
+		p.expectRow(rowKey(s3NameTable, []byte(b.Name)), []byte(b.Volume), name, row)
+	}
+	volume := rowKey(volumeTable, []byte(b.Volume))
+	if p.tally(volume, amount{objects: 1}); p.rows.StoredRow(volume) == nil {
+		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
+	}
+	// A source that had no keys may have been deleted, with its history.
+	if source := rowKey(historyTable, numberBytes(b.Fork.GetSourceId())); p.rows.StoredRow(source) != nil {
+		p.expectRow(source, numberBytes(b.Fork.GetSourceIndex()), name, nil)
+	}
+	p.expectDocuments(&b)
+	return nil
+}
+
+func (p *pass) expectDocuments(b *ompb.BucketInfo) {
+	for kind := range b.Documents {
+		p.expectRow(rowKey(documentTable, numberBytes(b.Id), []byte(kind)), nil,
+			func() string { return p.names.bucket(b.Id) }, nil)
+	}
+}
+
+func (p *pass) history(row, value []byte) error {
+	var h ompb.BucketHistory
+	if err := proto.Unmarshal(value, &h); err != nil || len(row) != idSize {
+		return cmp.Or(err, errMalformed)
+	}
+	key, name := rowKey(historyTable, row), p.names.bucket(number(row))
+	p.recorded[string(key)] = amount{int64(h.Objects), int64(h.Bytes)}
+	if b := p.buckets[number(row)]; b != nil {
+		b.snapshots += h.Snapshots
+	} else {
+		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), name)
+	}
+	for _, pin := range h.Pins {
+		if a := p.ledger.state(historyTable, key, numberBytes(pin), 1); a != nil {
+			a.holder = name
+		}
+	}
+	if h.Deleted != nil {
+		p.expectDocuments(h.Deleted)
+	}
+	return nil
+}
+
+func (p *pass) snapshot(row, value []byte) error {
+	var s ompb.SnapshotInfo
+	if err := proto.Unmarshal(value, &s); err != nil || len(row) < idSize {
+		return cmp.Or(err, errMalformed)
+	}
+	if b := p.buckets[number(row)]; b != nil {
+		b.snapshots--
+	}
+	name := func() string { return fmt.Sprintf("%s (snapshot %s)", p.names.bucket(number(row)), s.Name) }
+	p.expectRow(rowKey(historyTable, row[:idSize]), numberBytes(s.Index), name, nil)
+	return nil
+}
+
+// counter reads a row of volumeTable or usageTable.
+func (p *pass) counter(key, value []byte) (err error) {
+	if key[0] == volumeTable {
+		var v ompb.VolumeInfo
+		err = proto.Unmarshal(value, &v)
+		p.recorded[string(key)] = amount{objects: int64(v.Buckets)}
+		return err
+	}
+	var u ompb.Usage
+	err = proto.Unmarshal(value, &u)
+	p.recorded[string(key)] = amount{int64(u.Objects), int64(u.Bytes)}
+	return err
+}
+
+// compareCounters compares all counters with what the pass has counted. If rows are lost, the counters may be right,
+// and are left as they are.
+func (p *pass) compareCounters() {
+	for id, b := range p.buckets {
+		p.tally(rowKey(usageTable, []byte{'b'}, numberBytes(id)), b.used)
+		p.tally(rowKey(usageTable, []byte("v"+b.volume)), b.used)
+		p.tally(rowKey(usageTable, []byte("u"+b.owner)), b.used)
+		if b.snapshots != 0 {
+			p.invalid(p.names.bucket(id), "the number of snapshots in the history is off by %d", int32(b.snapshots))
+		}
+	}
+	for key := range p.recorded {
+		p.tally([]byte(key), amount{})
+	}
+	complete := !slices.ContainsFunc(p.list, func(f *ompb.Finding) bool { return !p.mendable[f] })
+	for _, key := range slices.Sorted(maps.Keys(p.counted)) {
+		want, got := p.counted[key], p.recorded[key]
+		if want == got {
+			continue
+		}
+		what, mend := p.describeCounter(key)
+		finding := p.add(ompb.Finding_ERROR, KindCounter, "%s is recorded as %d with %d bytes, but is %d with %d bytes",
+			what, got.objects, got.bytes, want.objects, want.bytes)
+		if mend.Objects, mend.Bytes = want.objects-got.objects, want.bytes-got.bytes; complete {
+			p.mend.Counters, p.mendable[finding] = append(p.mend.Counters, mend), true
+		}
+	}
+}
+
+func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
+	row := []byte(key[1:])
+	usage := &ompb.CounterMend{Row: &ompb.CounterMend_Usage{Usage: row}}
+	switch {
+	case key[0] == volumeTable:
+		return "the number of buckets in /" + key[1:], &ompb.CounterMend{Row: &ompb.CounterMend_Volume{Volume: key[1:]}}
+	case key[0] == historyTable:
+		return "the number of past versions in " + p.names.bucket(number(row)),
+			&ompb.CounterMend{Row: &ompb.CounterMend_History{History: number(row)}}
+	case len(row) == 1+idSize && row[0] == 'b':
+		return "the number of objects in " + p.names.bucket(number(row[1:])), usage
+	case len(row) > 0 && row[0] == 'v':
+		return "the number of objects in /" + key[2:], usage
+	}
+	return fmt.Sprintf("the number of objects of the user %q", row[min(1, len(row)):]), usage
+}

@@ -1,0 +1,123 @@
+// Package check proves that the store agrees with itself: om's rows with each other, and with the datanodes. It is
+// the work behind "ozone admin check". It imports nothing of what it checks; DESIGN.md explains how it works.
+package check
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Store is what a check looks at.
+type Store interface {
+	// View calls read with the rows of a state that has every acknowledged change.
+	View(ctx context.Context, read func(Rows) error) error
+	// DifferingOMs describes the oms whose rows differ from these.
+	DifferingOMs(ctx context.Context) []string
+	// Reported returns the containers that datanodes report, in order.
+	Reported() []uint64
+	// Replicas returns how many replicas a container that is not encoded should have.
+	Replicas(*ompb.ContainerInfo) int
+
+	ListBlocks(context.Context, *commonpb.Node, *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error)
+	// Read returns the payload, in buf if that is large enough.
+	Read(ctx context.Context, from *commonpb.Node, req *dnpb.ReadRequest, buf []byte) ([]byte, error)
+
+	// Mend logs corrections of rows.
+	Mend(context.Context, *ompb.Mend) error
+	// RepairContainer has the members of a container complete each other, in the background.
+	RepairContainer(id uint64)
+	// RepairBlock has a datanode replace its copy of a block, in the background.
+	RepairBlock(node string, id *commonpb.BlockID)
+}
+
+// Options configure a check.
+type Options struct {
+	ReadData bool
+	// Suspects are containers whose data are read even without ReadData.
+	Suspects []uint64
+	// Step is called after a few milliseconds of work, with the fraction of the check that is done. It may rest. An
+	// error ends the check.
+	Step func(done float64) error
+}
+
+// Run checks a store. An error means that the check could not be completed, and says nothing about the store.
+func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error) {
+	share := 0.7 // of the time, for the metadata
+	if o.ReadData {
+		share = 0.05
+	}
+	m, mended, err := checkAndMend(ctx, store, func(done float64) error { return o.Step(done * share) })
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range store.DifferingOMs(ctx) {
+		m.add(ompb.Finding_ERROR, KindOMs, "%s", text)
+	}
+	report := &ompb.CheckReport{ReadData: o.ReadData, Rows: m.sum.rows, Versions: m.versions, Blocks: m.blocks}
+	d := &data{metadata: m, store: store, options: o, report: report, silent: map[string]error{}}
+	d.options.Step = func(done float64) error { return o.Step(share + done*(1-share)) }
+	if err := d.checkContainers(ctx); err != nil {
+		return nil, err
+	}
+	report.Findings, report.OmittedFindings = append(m.list, mended...), m.omitted
+	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(b.Severity, a.Severity) })
+	report.DeletionsStopped = m.count[ompb.Finding_ERROR] > 0
+	report.Passed = !report.DeletionsStopped && m.count[ompb.Finding_WARNING] == 0
+	return report, nil
+}
+
+// maxRounds bounds how often the rows are mended and checked again.
+const maxRounds = 5
+
+// checkAndMend checks the metadata. After corrections it checks again: a finding is mended only if it is gone.
+func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m *metadata, mended []*ompb.Finding,
+	err error) {
+	for round := 1; ; round++ {
+		err := store.View(ctx, func(rows Rows) (err error) { m, err = checkMetadata(rows, step); return err })
+		if err != nil {
+			return nil, nil, err
+		}
+		requests := splitMend(m.mend)
+		if len(requests) == 0 || round == maxRounds {
+			break
+		}
+		for _, request := range requests {
+			if err := store.Mend(ctx, request); err != nil {
+				m.add(ompb.Finding_WARNING, KindUnchecked, "the rows could not be mended: %v", err)
+				return m, nil, nil
+			}
+		}
+		for _, f := range m.list {
+			if m.mendable[f] && len(mended) < maxFindings {
+				f.Severity, mended = ompb.Finding_MENDED, append(mended, f)
+			}
+		}
+	}
+	return m, slices.DeleteFunc(mended, func(f *ompb.Finding) bool {
+		return slices.ContainsFunc(m.list, func(still *ompb.Finding) bool { return still.Text == f.Text })
+	}), nil
+}
+
+// mendsAtOnce is the number of corrections in one entry of the log.
+const mendsAtOnce = 100
+
+func splitMend(all *ompb.Mend) (requests []*ompb.Mend) {
+	for some := range slices.Chunk(all.Blocks, mendsAtOnce) {
+		requests = append(requests, &ompb.Mend{Blocks: some})
+	}
+	for some := range slices.Chunk(all.Versions, mendsAtOnce) {
+		requests = append(requests, &ompb.Mend{Versions: some})
+	}
+	for some := range slices.Chunk(all.S3Buckets, mendsAtOnce) {
+		requests = append(requests, &ompb.Mend{S3Buckets: some})
+	}
+	for some := range slices.Chunk(all.Counters, mendsAtOnce) {
+		requests = append(requests, &ompb.Mend{Counters: some})
+	}
+	return requests
+}

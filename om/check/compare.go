@@ -1,0 +1,185 @@
+// A page of om's blocks is compared with the lists of the container's members.
+
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// comparison is what is wrong with a page, unless om has changed meanwhile.
+type comparison struct {
+	*page
+	flawed  []flawedBlock
+	unknown []int // for each member, the number of its blocks that om does not list
+}
+
+type flawedBlock struct {
+	block
+	flaws []flaw
+}
+
+// member is the answer of a datanode for a page.
+type member struct {
+	node   *commonpb.Node
+	shard  uint32
+	stored map[uint64]*dnpb.StoredBlock
+	damage string // of its log
+}
+
+func (m *member) flaw(kind, what string) flaw {
+	holder := "the replica"
+	if m.shard != 0 {
+		holder = fmt.Sprintf("shard %d", m.shard&0xFF)
+	}
+	return flaw{ompb.Finding_WARNING, kind, m.node.Id,
+		fmt.Sprintf("%s on datanode %s (%s) %s", holder, m.node.Id, m.node.Host, what)}
+}
+
+func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
+	read := d.options.ReadData || slices.Contains(d.options.Suspects, p.id)
+	c, members := &comparison{page: p}, make([]*member, len(p.nodes))
+	for i, node := range p.nodes {
+		members[i] = &member{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
+		if e := p.info.Encoding; e != nil {
+			members[i].shard = e.Data<<16 | e.Parity<<8 | uint32(i)
+		}
+		d.list(ctx, p, members[i], read)
+	}
+	for _, b := range p.blocks {
+		if b.references > 0 {
+			flaws, err := d.compareBlock(ctx, p, members, b, read)
+			if err != nil {
+				return nil, err
+			}
+			if len(flaws) > 0 {
+				c.flawed = append(c.flawed, flawedBlock{b, flaws})
+			}
+		}
+		for _, m := range members {
+			delete(m.stored, b.local)
+		}
+	}
+	for _, m := range members {
+		c.unknown = append(c.unknown, len(m.stored))
+	}
+	return c, errors.Join(ctx.Err(), d.advance(0, 0))
+}
+
+// compareBlock returns the flaws of a block that is in use.
+func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b block, read bool) (flaws []flaw,
+	err error) {
+	if p.info == nil {
+		return []flaw{{ompb.Finding_ERROR, KindMissingRow, "", "om has lost the list of its datanodes"}}, nil
+	}
+	if b.local >= p.nextLocal {
+		flaws = append(flaws, flaw{ompb.Finding_ERROR, KindInvalidRow, "", "om has not given out the ids of blocks"})
+	}
+	good, unanswered := make([]*member, 0, len(members)), 0
+	for _, m := range members {
+		switch stored := m.stored[b.local]; {
+		case d.silent[m.node.Id] != nil:
+			flaws, unanswered = append(flaws, d.silence(m)), unanswered+1
+		case stored == nil:
+			flaws = append(flaws, m.flaw(KindRedundancy, "lacks blocks"))
+		case !matches(stored, b, p.info.Encoding):
+			flaws = append(flaws, m.flaw(KindRedundancy, "has blocks with another length or checksum"))
+		default:
+			if good = append(good, m); m.damage != "" {
+				flaws = append(flaws, m.flaw(KindDamagedCopy, "is damaged: "+m.damage))
+			}
+		}
+	}
+	intact := len(good)
+	if d.done++; read {
+		bad, err := d.readBlock(ctx, b, p.info.Encoding, good)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range bad {
+			if flaws = append(flaws, f); f.kind == KindDamagedCopy {
+				intact--
+			}
+		}
+	}
+	return append(flaws, d.judgeRedundancy(p.info, intact+unanswered)...), nil
+}
+
+// judgeRedundancy returns the flaw of a block of which at most so many copies are intact.
+func (d *data) judgeRedundancy(info *ompb.ContainerInfo, copies int) []flaw {
+	switch {
+	case copies < max(int(info.Encoding.GetData()), 1):
+		return []flaw{{ompb.Finding_ERROR, KindLostBlocks, "", "the datanodes have too little left to read blocks"}}
+	case info.Encoding == nil && len(info.Nodes) < d.store.Replicas(info):
+		return []flaw{{ompb.Finding_WARNING, KindRedundancy, "",
+			fmt.Sprintf("it has %d of %d replicas", len(info.Nodes), d.store.Replicas(info))}}
+	}
+	return nil
+}
+
+// matches reports whether a datanode lists a block, or its piece, as om describes the block.
+func matches(stored *dnpb.StoredBlock, b block, e *commonpb.Encoding) bool {
+	if e == nil {
+		return stored.Length == b.length && stored.Crc32C == b.crc
+	}
+	return stored.Length == cellsLength(b, e)+trailerLength(b)
+}
+
+// list asks a member for its blocks of a page. The first request for a container also has its log inspected.
+func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
+	req := &dnpb.ListBlocksRequest{Container: p.id, Shard: m.shard, AfterLocal: p.after, Limit: pageSize}
+	if req.Inspect = dnpb.ListBlocksRequest_FILE; read && p.after == 0 {
+		req.Inspect = dnpb.ListBlocksRequest_RECORDS
+	}
+	for more := true; more; req.Inspect = dnpb.ListBlocksRequest_NONE {
+		var resp *dnpb.ListBlocksResponse
+		err := d.ask(ctx, m.node, func() (err error) { resp, err = d.store.ListBlocks(ctx, m.node, req); return err })
+		if err != nil {
+			return
+		}
+		if more = resp.Truncated && len(resp.Blocks) > 0; resp.Damage != "" {
+			m.damage = resp.Damage
+		}
+		for _, b := range resp.Blocks {
+			if b.Local <= p.last {
+				m.stored[b.Local] = b
+			}
+			req.AfterLocal, more = b.Local, more && b.Local < p.last
+		}
+	}
+}
+
+// retryAfter is the pause before a datanode is asked for the second and last time.
+const retryAfter = time.Second
+
+// ask calls a datanode. An error that says nothing about the stored bytes makes the datanode a silent one.
+func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) error {
+	if node.Id == ompb.BackupNode {
+		d.silent[node.Id] = errors.New("the restore has not copied the container from the backup yet")
+	}
+	for again := false; d.silent[node.Id] == nil; again = true {
+		err := call()
+		if err == nil || slices.Contains([]ozerr.Code{
+			ozerr.ContainerNotFound, ozerr.BlockNotFound, ozerr.ChecksumMismatch, ozerr.DiskFailed,
+		}, ozerr.CodeOf(err)) {
+			return err
+		}
+		if again || !ticks.Sleep(ctx, retryAfter) {
+			d.silent[node.Id] = err
+		}
+	}
+	return d.silent[node.Id]
+}
+
+func (d *data) silence(m *member) flaw {
+	return m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", d.silent[m.node.Id]))
+}

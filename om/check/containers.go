@@ -1,0 +1,165 @@
+// om's blocks are compared with the datanodes, a page of one container at a time.
+//
+// Invariant: a flaw counts only if om has listed the block as used, and the container with the same members, both
+// before and after the datanode was asked. A block is durable before om lists it, and is removed from a datanode only
+// after om has freed it or has taken the datanode out of the container. So clients and om cause no false alarm.
+
+package check
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// pageSize is the number of blocks that are compared at a time.
+const pageSize = 5000
+
+// data is the comparison of om's blocks with the datanodes.
+type data struct {
+	*metadata
+	store   Store
+	options Options
+	report  *ompb.CheckReport
+
+	silent  map[string]error // the datanodes that have not answered, and are not asked again
+	done    float64          // in the units of weight
+	open    map[flaw]*tally  // of the present container
+	buffers [][]byte         // one for each member
+}
+
+// page is a range of the blocks of a container.
+type page struct {
+	id          uint64
+	after, last uint64              // local ids
+	info        *ompb.ContainerInfo // nil: om has blocks of it, but no row
+	nodes       []*commonpb.Node    // the members
+	blocks      []block             // with freed ones
+	nextLocal   uint64              // om has not given out this local id
+}
+
+func (d *data) checkContainers(ctx context.Context) error {
+	for id, found := uint64(0), true; ; {
+		err := d.store.View(ctx, func(rows Rows) error { id, found = nextContainer(rows, id); return nil })
+		if err != nil {
+			return err
+		}
+		if !found || id > d.newest.container { // writers must not keep the check from ending
+			return d.findUnknownContainers(ctx)
+		}
+		d.report.Containers++
+		if err := d.checkContainer(ctx, id); err != nil {
+			return err
+		}
+	}
+}
+
+// nextContainer returns the first id after the given one that a container or a block has.
+func nextContainer(rows Rows, after uint64) (id uint64, found bool) {
+	for _, table := range []byte{containerTable, blockTable} {
+		for key := range rows.StoredRows([]byte{table}, rowKey(table, numberBytes(after+1))) {
+			if len(key) > idSize && number(key[1:]) > after {
+				if !found || number(key[1:]) < id {
+					id, found = number(key[1:]), true
+				}
+				break
+			}
+		}
+	}
+	return id, found
+}
+
+func loadContainer(rows Rows, id uint64) *ompb.ContainerInfo {
+	if info := (&ompb.ContainerInfo{}); load(rows, rowKey(containerTable, numberBytes(id)), info) {
+		return info
+	}
+	return nil
+}
+
+func loadPage(rows Rows, id, after uint64) *page {
+	p := &page{id: id, after: after, last: math.MaxUint64, info: loadContainer(rows, id)}
+	p.nextLocal = nextID(rows, "block")
+	for _, node := range p.info.GetNodes() {
+		registered := &ompb.NodeInfo{Node: &commonpb.Node{Id: node}}
+		load(rows, rowKey(nodeTable, []byte(node)), registered)
+		p.nodes = append(p.nodes, registered.Node)
+	}
+	from := rowKey(blockTable, blockID{id, after + 1}.bytes())
+	for key, value := range rows.StoredRows(from[:1+idSize], from) {
+		if b, err := decodeBlock(key[1:], value[min(1, len(value)):]); err == nil { // the pass has reported the others
+			p.blocks = append(p.blocks, b)
+		}
+		if len(p.blocks) == pageSize {
+			p.last = p.blocks[pageSize-1].local
+			break
+		}
+	}
+	return p
+}
+
+func (d *data) checkContainer(ctx context.Context, id uint64) error {
+	d.open = map[flaw]*tally{}
+	for after := uint64(0); after <= d.newest.local && after < math.MaxUint64; {
+		var p *page
+		if err := d.store.View(ctx, func(rows Rows) error { p = loadPage(rows, id, after); return nil }); err != nil {
+			return err
+		}
+		c, err := d.compare(ctx, p)
+		if err != nil {
+			return err
+		}
+		err = d.store.View(ctx, func(rows Rows) error {
+			if sameMembers(p.info, loadContainer(rows, id)) { // otherwise the page is compared again
+				d.confirm(rows, c)
+				after = p.last
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	d.closeFindings()
+	return nil
+}
+
+func sameMembers(a, b *ompb.ContainerInfo) bool {
+	return (a == nil) == (b == nil) && slices.Equal(a.GetNodes(), b.GetNodes()) &&
+		proto.Equal(a.GetEncoding(), b.GetEncoding())
+}
+
+// advance reports the progress after some blocks or bytes.
+func (d *data) advance(blocks, bytes uint64) error {
+	const bytesPerBlock = 64 << 10 // that take as long to read as a block of no length
+	all := float64(d.blocks + 1)
+	if d.done += float64(blocks); d.options.ReadData {
+		d.done, all = d.done+float64(bytes)/bytesPerBlock, all+float64(d.bytes)/bytesPerBlock
+	}
+	return d.options.Step(min(d.done/all, 1))
+}
+
+// findUnknownContainers reports containers that datanodes have and om does not. After a recovery from an older copy of
+// the metadata, these are expected.
+func (d *data) findUnknownContainers(ctx context.Context) error {
+	var unknown []uint64
+	severity, reported := ompb.Finding_ERROR, d.store.Reported()
+	err := d.store.View(ctx, func(rows Rows) error {
+		unknown = slices.DeleteFunc(reported, func(id uint64) bool { return loadContainer(rows, id) != nil })
+		if rows.StoredRow(rowKey(idTable, []byte("recovery"))) != nil {
+			severity = ompb.Finding_NOTE
+		}
+		return nil
+	})
+	reported = d.store.Reported() // om forgets a container only when no datanode reports it any more
+	for _, id := range unknown {
+		if _, still := slices.BinarySearch(reported, id); still {
+			d.add(severity, KindUnknownContainer, "datanodes have container %d, which om does not know; it is kept", id)
+		}
+	}
+	return err
+}

@@ -1,0 +1,52 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// explain turns the unbalanced accounts of one subject into findings.
+func (p *pass) explain(accounts []*account) {
+	if first := accounts[0]; slices.Contains([]byte{blockTable, referenceTable, deletedTable}, first.table) {
+		p.explainBlock(blockIDAt([]byte(first.subject)), accounts)
+		return
+	}
+	isExpected := slices.ContainsFunc(accounts, func(a *account) bool { return a.expected > a.stated })
+	for _, a := range accounts {
+		switch {
+		case a.expected > a.stated:
+			finding := p.add(ompb.Finding_ERROR, KindMissingRow, "%s is missing or wrong (row %q)",
+				purpose(a.table), a.subject)
+			p.name(finding, a.holder)
+			p.mendable[finding] = p.derive(a)
+		case a.expected < a.stated && !isExpected:
+			finding := p.add(ompb.Finding_ERROR, KindStrayRow, "%s belongs to nothing (row %q)",
+				purpose(a.table), a.subject)
+			p.name(finding, a.holder)
+		}
+	}
+}
+
+// derive adds the correction of a missing row, and reports whether the row follows from others.
+func (p *pass) derive(a *account) bool {
+	switch a.table {
+	case markerTable, versionIDTable:
+		p.mend.Versions = append(p.mend.Versions, &ompb.VersionMend{Row: a.sources[0]})
+	case s3NameTable:
+		p.mend.S3Buckets = append(p.mend.S3Buckets, a.sources[0])
+	default:
+		return false
+	}
+	return true
+}
+
+// purpose describes a fact of a table.
+func purpose(table byte) string {
+	return map[byte]string{
+		markerTable: "the index entry of a delete marker", versionIDTable: "the index entry of a version id",
+		s3NameTable: "the S3 name of a bucket", bodyTable: "a list of blocks", partTable: "a part of an upload",
+		documentTable: "a document of a bucket", completedAtTable: "the date of a completed upload",
+		removalTable: "the record of a removal", historyTable: "the mark that keeps the state of a snapshot or a fork",
+	}[table]
+}

@@ -1,0 +1,85 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// flaw is what is wrong with a block. All blocks of a container with the same flaw make one finding.
+type flaw struct {
+	severity ompb.Finding_Severity
+	kind     string
+	node     string // "": the flaw is not one of a single member
+	text     string
+}
+
+type tally struct {
+	finding *ompb.Finding
+	blocks  int
+}
+
+// maxDamagedContainers is the number of containers that the next check reads again.
+const maxDamagedContainers = 10_000
+
+// confirm turns the flaws of those blocks that are still in use into findings, and asks for their repair.
+func (d *data) confirm(rows Rows, c *comparison) {
+	for _, b := range c.flawed {
+		now, err := decodeBlock(b.blockID.bytes(), storedValue(rows, rowKey(blockTable, b.blockID.bytes())))
+		if err != nil || now.references == 0 {
+			continue
+		}
+		for _, f := range b.flaws {
+			d.nameHolders(rows, d.note(c.id, f, 1), b.blockID)
+			if f.kind == KindDamagedCopy {
+				d.store.RepairBlock(f.node, b.message())
+			}
+		}
+	}
+	for i, n := range c.unknown {
+		if !c.info.Fenced && !c.info.Preserved {
+			d.report.UncommittedCopies += uint64(n)
+		} else if n > 0 {
+			text := fmt.Sprintf("datanode %s has blocks that om does not know", c.nodes[i].Id)
+			d.note(c.id, flaw{ompb.Finding_NOTE, KindUnknownBlocks, c.nodes[i].Id, text}, n)
+		}
+	}
+}
+
+// note counts blocks of a container with a flaw, and returns their finding.
+func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
+	if d.open[f] == nil {
+		d.open[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}
+		if f.kind == KindRedundancy && f.node != "" {
+			d.store.RepairContainer(container)
+		}
+		damaged := d.report.DamagedContainers
+		if (f.kind == KindDamagedCopy || f.kind == KindLostBlocks || slices.Contains(d.options.Suspects, container)) &&
+			f.severity > ompb.Finding_NOTE && !slices.Contains(damaged, container) &&
+			len(damaged) < maxDamagedContainers {
+			d.report.DamagedContainers = append(damaged, container)
+		}
+	}
+	d.open[f].blocks += blocks
+	return d.open[f].finding
+}
+
+func (d *data) nameHolders(rows Rows, finding *ompb.Finding, id blockID) {
+	if finding.MoreObjects {
+		return
+	}
+	prefix := rowKey(referenceTable, id.bytes())
+	for key := range rows.StoredRows(prefix, prefix) {
+		if !d.name(finding, d.names.holder(rows, key[len(prefix):])) {
+			return
+		}
+	}
+}
+
+// closeFindings completes the findings of a container.
+func (d *data) closeFindings() {
+	for _, t := range d.open {
+		t.finding.Text += fmt.Sprintf(" (blocks: %d)", t.blocks)
+	}
+}

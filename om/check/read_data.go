@@ -1,0 +1,195 @@
+// Every byte of every copy is read. Pieces are decoded from their description in client/stripe, and not by its code.
+
+package check
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/klauspost/reedsolomon"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Sizes in bytes.
+const (
+	cellSize   = 1 << 20   // also that of each read
+	unitSize   = 256 << 10 // of a block, for each checksum in a trailer
+	footerSize = 12
+)
+
+func cellsLength(b block, e *commonpb.Encoding) uint64 {
+	return (b.length + uint64(e.Data) - 1) / uint64(max(e.Data, 1))
+}
+
+func trailerLength(b block) uint64 { return (b.length+unitSize-1)/unitSize*4 + footerSize }
+
+func updateCRC(crc uint32, p []byte) uint32 {
+	return crc32.Update(crc, crc32.MakeTable(crc32.Castagnoli), p)
+}
+
+// reading is one copy or piece of a block that is being read.
+type reading struct {
+	*member
+	crc     uint32
+	chunk   []byte // the last one
+	problem *flaw  // the first one
+}
+
+func (r *reading) fail(f flaw) {
+	if r.problem == nil {
+		r.problem = &f
+	}
+}
+
+// readBlock reads a block from members that list it correctly, and returns at most one flaw for each of them.
+func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, members []*member) (flaws []flaw,
+	err error) {
+	readings := make([]*reading, len(members))
+	for i, m := range members {
+		if readings[i] = (&reading{member: m}); i == len(d.buffers) {
+			d.buffers = append(d.buffers, make([]byte, cellSize))
+		}
+	}
+	length, whole := b.length, newStripes(b, e, readings)
+	if e != nil {
+		length = cellsLength(b, e) + trailerLength(b)
+	}
+	for offset := uint64(0); offset < length; offset += cellSize {
+		size := min(cellSize, length-offset)
+		for i, r := range readings {
+			d.readChunk(ctx, r, &dnpb.ReadRequest{
+				Block: b.message(), Shard: r.shard, Offset: offset, Length: size, Background: true,
+			}, d.buffers[i])
+		}
+		whole.add(offset)
+		if err := d.advance(0, size*uint64(max(e.GetData(), 1))); err != nil {
+			return nil, err
+		}
+	}
+	for _, r := range readings {
+		if r.crc != r.stored[b.local].Crc32C {
+			r.fail(r.flaw(KindDamagedCopy, "has bytes that do not match their checksum"))
+		}
+	}
+	flaws = whole.judge()
+	for _, r := range readings {
+		if r.problem != nil {
+			flaws = append(flaws, *r.problem)
+		}
+	}
+	return flaws, nil
+}
+
+func (d *data) readChunk(ctx context.Context, r *reading, req *dnpb.ReadRequest, buf []byte) {
+	if r.problem != nil {
+		return
+	}
+	err := d.ask(ctx, r.node, func() (err error) { r.chunk, err = d.store.Read(ctx, r.node, req, buf); return err })
+	switch {
+	case d.silent[r.node.Id] != nil:
+		r.fail(d.silence(r.member))
+	case err != nil || uint64(len(r.chunk)) != req.Length:
+		r.fail(r.flaw(KindDamagedCopy, "has blocks that cannot be read"))
+	default:
+		r.crc = updateCRC(r.crc, r.chunk)
+		d.report.BytesRead += req.Length
+	}
+}
+
+// stripes checks that the pieces of a block fit together. That needs all of them: without one, each of the others is
+// only compared with its own checksum.
+type stripes struct {
+	block
+	encoding *commonpb.Encoding // nil: there is nothing to check
+	pieces   []*reading
+
+	rest        uint64   // bytes of the block that are still to come
+	crcSoFar    uint32   // of the block
+	unit        uint32   // the checksum of the unfinished unit
+	trailer     []byte   // as it follows from the data
+	trailers    [][]byte // as the pieces have them
+	wrongParity map[int]bool
+}
+
+func newStripes(b block, e *commonpb.Encoding, pieces []*reading) *stripes {
+	if e == nil || len(pieces) != int(e.Data+e.Parity) {
+		return &stripes{}
+	}
+	return &stripes{block: b, encoding: e, pieces: pieces, rest: b.length, trailers: make([][]byte, len(pieces)),
+		wrongParity: map[int]bool{}}
+}
+
+func (s *stripes) complete() bool {
+	for _, r := range s.pieces {
+		if r.problem != nil {
+			return false
+		}
+	}
+	return s.encoding != nil
+}
+
+// add takes the chunks that were just read from this offset of the pieces.
+func (s *stripes) add(offset uint64) {
+	if !s.complete() {
+		return
+	}
+	end, data := cellsLength(s.block, s.encoding), int(s.encoding.Data)
+	size := min(cellSize, end-min(offset, end))
+	cells := make([][]byte, len(s.pieces))
+	for i, r := range s.pieces {
+		s.trailers[i] = append(s.trailers[i], r.chunk[size:]...)
+		if cells[i] = r.chunk[:size]; i < data {
+			s.addData(cells[i][:min(size, s.rest)])
+		}
+	}
+	code, err := reedsolomon.New(data, len(cells)-data, reedsolomon.WithMaxGoroutines(1))
+	if size == 0 || err != nil {
+		return
+	}
+	if fits, _ := code.Verify(cells); fits { // fails only for cells of different sizes
+		return
+	}
+	for i := data; i < len(cells); i++ {
+		cells[i] = make([]byte, size)
+	}
+	err = code.Encode(cells)
+	for i := data; i < len(cells); i++ {
+		s.wrongParity[i] = s.wrongParity[i] || err != nil || !bytes.Equal(cells[i], s.pieces[i].chunk[:size])
+	}
+}
+
+// addData takes the next bytes of the block.
+func (s *stripes) addData(p []byte) {
+	s.crcSoFar = updateCRC(s.crcSoFar, p)
+	for len(p) > 0 {
+		n := min(uint64(len(p)), unitSize-(s.length-s.rest)%unitSize)
+		s.unit, s.rest, p = updateCRC(s.unit, p[:n]), s.rest-n, p[n:]
+		if s.rest == 0 || (s.length-s.rest)%unitSize == 0 {
+			s.trailer, s.unit = binary.LittleEndian.AppendUint32(s.trailer, s.unit), 0
+		}
+	}
+}
+
+// judge marks the pieces that do not fit, or returns a flaw of the block if the data are wrong.
+func (s *stripes) judge() []flaw {
+	if !s.complete() {
+		return nil
+	}
+	if s.crcSoFar != s.crc {
+		return []flaw{{ompb.Finding_ERROR, KindLostBlocks, "",
+			fmt.Sprintf("its %d data shards give bytes that do not match om's checksum", s.encoding.Data)}}
+	}
+	want := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(s.trailer, s.length), s.crc)
+	for i, r := range s.pieces {
+		if s.wrongParity[i] || !bytes.Equal(s.trailers[i], want) {
+			r.fail(r.flaw(KindDamagedCopy, "has pieces that do not fit those of the other shards"))
+		}
+	}
+	return nil
+}

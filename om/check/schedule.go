@@ -1,0 +1,153 @@
+// When checks run, and how fast.
+
+package check
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// retryFailed is the time after which a check that has not passed is repeated. Repairs may have ended by then.
+	retryFailed = time.Hour
+	// scheduledRest is how many times as long as it has worked a scheduled check rests, like the scrub of om's files.
+	scheduledRest = 9
+	// requestedRest is that for a check that an operator waits for. It rests only while clients send requests.
+	requestedRest = 4
+	// workSlice is the work between two rests.
+	workSlice = 10 * time.Millisecond
+	// pollWait is how long a request waits for the end of its check.
+	pollWait = 200 * time.Millisecond
+	// maxRuns is the number of requested checks that are remembered.
+	maxRuns = 8
+)
+
+// Due reports whether a scheduled check is due. born is when the store began.
+func Due(record *ompb.CheckRecord, born, now time.Time, interval time.Duration) bool {
+	last := record.GetLast()
+	if last == nil {
+		return now.Sub(born) >= interval
+	}
+	if !last.Passed {
+		interval = min(interval, max(retryFailed, scheduledRest*time.Duration(last.FinishedNs-last.StartedNs)))
+	}
+	age := now.Sub(time.Unix(0, last.FinishedNs))
+	return age >= interval || age < -interval // a wrong clock must not end all checks
+}
+
+// Queue holds the checks that operators have requested in one term of the leader. The zero value is ready for use. All
+// methods are safe for concurrent use.
+type Queue struct {
+	mu   sync.Mutex
+	runs []*Requested // the oldest first
+}
+
+// Requested is a check that an operator waits for.
+type Requested struct {
+	*ompb.CheckStore
+	ended chan struct{}
+
+	mu     sync.Mutex
+	report *ompb.CheckReport
+	err    error
+}
+
+// Poll queues a check unless its id is known, waits briefly for its end, and returns its report so far.
+func (q *Queue) Poll(ctx context.Context, req *ompb.CheckStore) (*ompb.CheckReport, error) {
+	r := q.find(req)
+	if r == nil {
+		ticks.Sleep(ctx, pollWait)
+		return &ompb.CheckReport{}, nil
+	}
+	ticks.Wait(ctx, pollWait, r.ended)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return proto.CloneOf(r.report), r.err
+}
+
+// find returns nil if the queue has no room.
+func (q *Queue) find(req *ompb.CheckStore) *Requested {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if i := slices.IndexFunc(q.runs, func(r *Requested) bool { return r.Id == req.Id }); i >= 0 {
+		return q.runs[i]
+	}
+	if len(q.runs) == maxRuns {
+		if !q.runs[0].hasEnded() {
+			return nil
+		}
+		q.runs = q.runs[1:]
+	}
+	r := &Requested{CheckStore: proto.CloneOf(req), ended: make(chan struct{}), report: &ompb.CheckReport{}}
+	q.runs = append(q.runs, r)
+	return r
+}
+
+// Next returns the oldest check that has not ended, or nil.
+func (q *Queue) Next() *Requested {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if i := slices.IndexFunc(q.runs, func(r *Requested) bool { return !r.hasEnded() }); i >= 0 {
+		return q.runs[i]
+	}
+	return nil
+}
+
+func (r *Requested) hasEnded() bool {
+	select {
+	case <-r.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// Advance notes the progress of a check that has begun at a time.
+func (r *Requested) Advance(began time.Time, done float64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report.StartedNs, r.report.Progress = began.UnixNano(), max(done, r.report.Progress)
+}
+
+// End gives the result to the operator. It must be called once.
+func (r *Requested) End(report *ompb.CheckReport, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report, r.err = report, err
+	close(r.ended)
+}
+
+// Pace lets a check rest after each slice of work.
+type Pace struct {
+	// Requests counts the requests of clients. If it is nil, the check is a scheduled one, which always rests.
+	Requests func() uint64
+
+	began    time.Time // the present slice
+	requests uint64    // at the end of the last one
+}
+
+// Rest is called between steps of the work.
+func (p *Pace) Rest(ctx context.Context) {
+	took := time.Since(p.began)
+	if took < workSlice {
+		return
+	}
+	rest := time.Duration(scheduledRest)
+	if p.Requests != nil {
+		before := p.requests
+		if rest, p.requests = requestedRest, p.Requests(); p.requests == before {
+			rest = 0
+		}
+	}
+	if !p.began.IsZero() && rest > 0 {
+		ticks.Sleep(ctx, rest*min(took, 10*workSlice)) // a longer step has waited for something
+	}
+	p.began = time.Now()
+}

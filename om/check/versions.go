@@ -1,0 +1,196 @@
+// Versions, past versions and uploads: everything that consists of blocks.
+
+package check
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func (p *pass) currentVersion(row, value []byte) error {
+	v, bodies, err := decodeVersion(value)
+	if err != nil || len(row) <= idSize {
+		return cmp.Or(err, errMalformed)
+	}
+	bucket, key := number(row), row[idSize:]
+	name := func() string { return p.names.object(bucket, key, v.VersionId) }
+	if v.DeleteMarker {
+		p.invalid(name(), "a delete marker is among the current versions")
+	}
+	p.version(v, bodies, rowKey(versionReference, row, orderOf(v)), name)
+	p.use(bucket, amount{1, int64(v.Size)}, name)
+	return nil
+}
+
+// olderVersion checks a noncurrent version or a delete marker.
+func (p *pass) olderVersion(row, value []byte) error {
+	bucket, key, place, errKey := splitName(row, orderSize)
+	v, bodies, err := decodeVersion(value)
+	if err = cmp.Or(errKey, err); err != nil {
+		return err
+	}
+	name := func() string { return p.names.object(bucket, key, cmp.Or(v.VersionId, "null")) }
+	order, escaped := orderOf(v), row[:len(row)-orderSize]
+	if !bytes.Equal(inverted(place), order) {
+		p.invalid(name(), "a version is in the row of another one")
+	}
+	if !bytes.Equal(escaped, p.lastKey) {
+		p.lastKey = append(p.lastKey[:0], escaped...)
+		p.newestOfOlder(row, key, v, name)
+	}
+	if !containsOrder(v.VersionId) {
+		p.expectRow(rowKey(versionIDTable, escaped, []byte(cmp.Or(v.VersionId, "null"))), order, name, row)
+	}
+	p.version(v, bodies, rowKey(versionReference, row[:idSize], key, order), name)
+	if v.DeleteMarker {
+		p.use(bucket, amount{}, name)
+	} else {
+		p.use(bucket, amount{1, int64(v.Size)}, name)
+	}
+	return nil
+}
+
+func containsOrder(versionID string) bool {
+	order, err := hex.DecodeString(versionID)
+	return err == nil && len(order) == orderSize && hex.EncodeToString(order) == versionID
+}
+
+// newestOfOlder checks the first row of a key in versionTable. It is older than the current version, or it is the
+// delete marker that hides the key.
+func (p *pass) newestOfOlder(row, key []byte, v *ompb.KeyInfo, name func() string) {
+	value := storedValue(p.rows, rowKey(currentTable, row[:idSize], key))
+	switch current, _, err := decodeVersion(value); {
+	case value == nil && v.DeleteMarker:
+		p.expectRow(rowKey(markerTable, row[:idSize], key), orderOf(v), name, row)
+	case value == nil:
+		p.name(p.add(ompb.Finding_ERROR, KindMissingRow,
+			"a key has noncurrent versions, but neither a current one nor a delete marker"), name())
+	case err == nil && bytes.Compare(orderOf(current), orderOf(v)) <= 0:
+		p.invalid(name(), "a noncurrent version is not older than the current one")
+	}
+}
+
+func (p *pass) pastVersion(row, value []byte) error {
+	bucket, key, position, errKey := splitName(row, positionSize)
+	v, bodies, err := decodeVersion(value)
+	if err = cmp.Or(errKey, err); err != nil {
+		return err
+	}
+	name := func() string { return p.names.pastVersion(bucket, key) }
+	if p.buckets[bucket] == nil {
+		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a past version does not exist"), name())
+	}
+	p.expectRow(rowKey(removalTable, row[:idSize], position), key, name, nil)
+	p.version(v, bodies, rowKey(pastReference, row[:idSize], position), name)
+	p.tally(rowKey(historyTable, row[:idSize]), amount{1, int64(v.Size)})
+	return nil
+}
+
+func (p *pass) removal(row, value []byte) error {
+	var r ompb.Removal
+	if err := proto.Unmarshal(value, &r); err != nil || len(row) != idSize+positionSize {
+		return cmp.Or(err, errMalformed)
+	}
+	if a := p.ledger.state(removalTable, rowKey(removalTable, row), []byte(r.Key), 1); a != nil {
+		a.holder = p.names.pastVersion(number(row), []byte(r.Key))
+	}
+	return nil
+}
+
+// version checks what all kinds of versions have in common.
+func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name func() string) {
+	p.versions++
+	for _, row := range bodies {
+		p.expectRow(row, nil, name, nil)
+		if err := mergeInto(v, storedValue(p.rows, row)); err != nil {
+			p.invalid(name(), "row %q cannot be read: %v", row, err)
+		}
+	}
+	if v.Serial == 0 || v.Serial >= p.nextVersion {
+		p.invalid(name(), "a version has the serial %d, which om has not given out", v.Serial)
+	}
+	stored := storedSize(v.Encryption, v.Size)
+	if len(v.Parts) > 0 {
+		var size uint64
+		stored = 0
+		for _, part := range v.Parts {
+			size, stored = size+part.Size, stored+storedSize(v.Encryption, part.Size)
+		}
+		if size != v.Size {
+			p.invalid(name(), "a version has %d bytes, but its parts have %d", v.Size, size)
+		}
+	}
+	p.holdBlocks(v.Blocks, stored, reference, name)
+}
+
+// storedSize returns how many bytes of blocks an object without parts, or a part, takes.
+func storedSize(e *ompb.Encryption, size uint64) uint64 {
+	if chunk := uint64(e.GetChunk()); chunk > 0 {
+		return size + (size+chunk-1)/chunk*uint64(e.Overhead)
+	}
+	return size
+}
+
+// holdBlocks checks that pieces of blocks add up to a size, and expects a reference to each of the blocks.
+func (p *pass) holdBlocks(pieces []*commonpb.Block, size uint64, reference []byte, name func() string) {
+	var sum uint64
+	blocks := make([]block, len(pieces))
+	for i, piece := range pieces {
+		id := blockID{piece.Id.GetContainer(), piece.Id.GetLocal()}
+		if piece.Offset > piece.BlockLength || piece.Length > piece.BlockLength-piece.Offset {
+			p.invalid(name(), "a range lies outside of block %v", id)
+		}
+		sum, blocks[i] = sum+piece.Length, block{blockID: id, length: piece.BlockLength, crc: piece.Crc32C}
+	}
+	if sum != size {
+		p.invalid(name(), "the blocks of an object have %d bytes, but should have %d", sum, size)
+	}
+	slices.SortFunc(blocks, func(a, b block) int {
+		return cmp.Or(cmp.Compare(a.container, b.container), cmp.Compare(a.local, b.local))
+	})
+	for _, b := range slices.Compact(blocks) {
+		p.ledger.expect(referenceTable, b.bytes(), reference, name, nil)
+		p.ledger.expect(blockTable, b.bytes(), b.content(), name, nil)
+	}
+}
+
+// upload checks an unfinished upload and its parts.
+func (p *pass) upload(row, value []byte) error {
+	var u ompb.UploadInfo
+	bucket, key, id, err := splitName(row, uploadIDSize)
+	if err = cmp.Or(err, proto.Unmarshal(value, &u)); err != nil {
+		return err
+	}
+	name := func() string { return p.names.part(bucket, key) }
+	var used amount
+	for partRow, value := range p.rows.StoredRows(rowKey(partTable, id), nil) {
+		p.versions++
+		p.expectRow(partRow, nil, name, nil)
+		var part ompb.PartInfo
+		if err := proto.Unmarshal(value[min(1, len(value)):], &part); err != nil {
+			p.invalid(name(), "row %q cannot be read: %v", partRow, err)
+		}
+		p.holdBlocks(part.Blocks, storedSize(u.Encryption, part.Size), rowKey(partReference, partRow[1:]), name)
+		used.bytes += int64(part.Size)
+	}
+	p.use(bucket, used, name)
+	return nil
+}
+
+// completedUpload checks a response that om keeps for repeated requests.
+func (p *pass) completedUpload(row, value []byte) error {
+	var u ompb.UploadInfo
+	if err := proto.Unmarshal(value, &u); err != nil {
+		return err
+	}
+	byDate := rowKey(completedAtTable, numberBytes(uint64(u.CompletedNs)), row)
+	p.expectRow(byDate, nil, func() string { return "" }, nil)
+	return nil
+}

@@ -1,0 +1,107 @@
+package om
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// inspectionTimeout bounds the reading of all record headers of a container, on a hard disk that has clients.
+const inspectionTimeout = 15 * time.Minute
+
+// checkedStore implements check.Store for one check. It is the only part of om that calls datanodes.
+type checkedStore struct {
+	s         *Server
+	t         *leaderState
+	datanodes map[string]*rpc.Client // by address
+}
+
+func (s *Server) newCheckedStore(t *leaderState) *checkedStore {
+	return &checkedStore{s, t, map[string]*rpc.Client{}}
+}
+
+func (c *checkedStore) close() {
+	for _, client := range c.datanodes {
+		_ = client.Close() // it has no running calls
+	}
+}
+
+func (c *checkedStore) View(ctx context.Context, read func(check.Rows) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := c.s.node.ReadIndex(ctx); err != nil {
+		return err
+	}
+	return c.s.node.View(func(tx *table.Txn) error { return read(tx) })
+}
+
+func (c *checkedStore) DifferingOMs(ctx context.Context) (lines []string) {
+	for _, m := range c.s.member.Standings(ctx) {
+		if m.Differs != "" {
+			lines = append(lines, "the rows of "+m.ID+" differ from those of the leader: "+m.Differs)
+		}
+	}
+	return lines
+}
+
+func (c *checkedStore) Reported() []uint64 { return c.s.view.Held() }
+
+func (c *checkedStore) Replicas(info *ompb.ContainerInfo) int {
+	factor, _ := fleet.ReplicationFactor(info.Replication, c.s.cfg.Blocks.Replication) // the log has valid names only
+	return c.s.view.Copies(factor)
+}
+
+func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
+	req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	timeout, resp := requestTimeout, &dnpb.ListBlocksResponse{}
+	if req.Inspect == dnpb.ListBlocksRequest_RECORDS && c.s.view.Health(node.Id) == fleet.Healthy {
+		timeout = inspectionTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req.Node, req.Token = node.Id, c.token(req.Container)
+	return resp, c.client(node).Call(ctx, "dn.ListBlocks", req, resp)
+}
+
+func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.ReadRequest,
+	buf []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req.Node, req.Token = node.Id, c.token(req.Block.Container)
+	return c.client(node).CallBulk(ctx, "dn.Read", req, nil, &dnpb.ReadResponse{}, buf)
+}
+
+func (c *checkedStore) client(node *commonpb.Node) *rpc.Client {
+	if c.datanodes[node.Address] == nil {
+		options := rpc.ClientOptions{Dial: c.s.cfg.Raft.Network.Dial, Key: c.s.admin, Conns: 1}
+		c.datanodes[node.Address] = rpc.NewClient(node.Address, options)
+	}
+	return c.datanodes[node.Address]
+}
+
+// token returns the permission to read a container, nil in open mode.
+func (c *checkedStore) token(container uint64) []byte {
+	whole := &commonpb.Block{Id: &commonpb.BlockID{Container: container}}
+	c.t.tokens.SignBlocks([]*commonpb.Block{whole}, "om")
+	return whole.Token
+}
+
+func (c *checkedStore) Mend(ctx context.Context, mend *ompb.Mend) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := c.s.node.Change(ctx, ompb.New(mend))
+	return err
+}
+
+func (c *checkedStore) RepairContainer(id uint64) { c.t.repair.ReportIncomplete(id) }
+
+func (c *checkedStore) RepairBlock(node string, id *commonpb.BlockID) {
+	c.t.repair.ReportBadBlock(node, id)
+}

@@ -1,0 +1,179 @@
+// The leader runs the checks of the store (om/check), and keeps their results in a row.
+
+package om
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/tasks"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// checkAfterStart is how long a leader waits before a scheduled check, so that the datanodes have started too.
+	checkAfterStart = 10 * time.Minute
+	// reportWait is the time that an operator gets to fetch a report before om ends because of it.
+	reportWait = 2 * time.Second
+	// recordedFindings is how many findings the row keeps, and how many objects of each.
+	recordedFindings = 10
+)
+
+func (s *Server) checkIsRequested(time.Time) bool {
+	t := s.currentTerm()
+	return t != nil && t.checks.Next() != nil
+}
+
+// checkStore runs a check that an operator has requested, or else the scheduled one if it is due.
+func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
+	began := time.Now()
+	if r := t.checks.Next(); r != nil {
+		pace := &check.Pace{Requests: s.clientRequests.Load}
+		report, err := s.runCheck(ctx, t, r.CheckStore, func(done float64) error {
+			r.Advance(began, done)
+			pace.Rest(ctx)
+			return nil
+		})
+		if ctx.Err() != nil || s.node.Failed() { // the next om begins again
+			report, err = nil, ozerr.New(ozerr.Unavailable, "om has stopped during the check")
+		}
+		r.End(report, err)
+		return s.replaceWrongRows(ctx, report)
+	}
+	if due, err := s.checkIsDue(t); err != nil || !due {
+		return err
+	}
+	pace := &check.Pace{}
+	report, err := s.runCheck(ctx, t, &ompb.CheckStore{}, func(float64) error {
+		if pace.Rest(ctx); t.checks.Next() != nil {
+			return tasks.ErrNotYet
+		}
+		return nil
+	})
+	return errors.Join(err, s.replaceWrongRows(ctx, report))
+}
+
+func (s *Server) checkIsDue(t *leaderState) (bool, error) {
+	if s.cfg.CheckInterval == 0 || time.Since(t.since) < min(checkAfterStart, s.cfg.CheckInterval) {
+		return false, nil
+	}
+	born := t.since
+	for _, n := range t.nodes.All() {
+		if registered := time.Unix(0, n.RegisteredNs); registered.Before(born) {
+			born = registered
+		}
+	}
+	record, err := s.checkRecord()
+	return check.Due(record, born, time.Now(), s.cfg.CheckInterval), err
+}
+
+func (s *Server) checkRecord() (*ompb.CheckRecord, error) {
+	return raftnode.Read(s.node, func(tx *table.Txn) *ompb.CheckRecord { return table.Check.Get(tx, nil) })
+}
+
+// runCheck runs one check, and records its result. step is check.Options.Step.
+func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckStore,
+	step func(done float64) error) (*ompb.CheckReport, error) {
+	began, store := time.Now(), s.newCheckedStore(t)
+	defer store.close()
+	before, err := s.checkRecord()
+	if err == nil && req.ReadData {
+		err = s.node.Scrub()
+	}
+	if err != nil {
+		return nil, err
+	}
+	report, err := check.Run(ctx, store, check.Options{
+		ReadData: req.ReadData, Suspects: before.GetLast().GetDamagedContainers(),
+		Step: func(done float64) error {
+			if s.currentTerm() != t {
+				return ozerr.New(ozerr.NotLeader, "leadership changed during the check")
+			}
+			return errors.Join(step(done), ctx.Err())
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	report.StartedNs, report.FinishedNs, report.Progress = began.UnixNano(), time.Now().UnixNano(), 1
+	report.DeletionsStopped = report.DeletionsStopped && !req.ResumeDeletions &&
+		!isAccepted(before.GetLast(), report, req)
+	t.deletionsStopped.Store(report.DeletionsStopped)
+	s.recordCheck(ctx, report)
+	return report, nil
+}
+
+// isAccepted reports whether a scheduled check has found only the errors in spite of which an operator has resumed the
+// deletions.
+func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
+	errorsOf := func(r *ompb.CheckReport) (texts []string) {
+		for _, f := range shorten(r).Findings {
+			if f.Severity == ompb.Finding_ERROR {
+				texts = append(texts, f.Text)
+			}
+		}
+		return texts
+	}
+	return req.Id == "" && last != nil && !last.DeletionsStopped && slices.Equal(errorsOf(last), errorsOf(now))
+}
+
+// recordCheck logs a result. A store that takes no changes can still be checked.
+func (s *Server) recordCheck(ctx context.Context, report *ompb.CheckReport) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	short := shorten(report)
+	for _, f := range short.Findings {
+		s.log.Warn().Stringer("severity", f.Severity).Strs("objects", f.Objects).Msg("check: " + f.Text)
+	}
+	s.log.Info().Bool("passed", report.Passed).Uint64("versions", report.Versions).Msg("the store was checked")
+	if _, err := s.node.Change(ctx, ompb.New(&ompb.RecordCheck{Report: short})); err != nil {
+		s.log.Warn().Err(err).Msg("the result of the check could not be recorded")
+	}
+}
+
+// shorten returns what the row keeps of a report.
+func shorten(r *ompb.CheckReport) *ompb.CheckReport {
+	short := &ompb.CheckReport{
+		StartedNs: r.StartedNs, FinishedNs: r.FinishedNs, ReadData: r.ReadData, Passed: r.Passed,
+		DeletionsStopped: r.DeletionsStopped, DamagedContainers: r.DamagedContainers,
+		OmittedFindings: r.OmittedFindings,
+	}
+	for i, f := range r.Findings {
+		if i >= recordedFindings {
+			short.OmittedFindings++
+			continue
+		}
+		short.Findings = append(short.Findings, &ompb.Finding{
+			Severity: f.Severity, Kind: f.Kind, Text: f.Text,
+			Objects:     f.Objects[:min(len(f.Objects), recordedFindings)],
+			MoreObjects: f.MoreObjects || len(f.Objects) > recordedFindings,
+		})
+	}
+	return short
+}
+
+// replaceWrongRows ends om if its rows differ from their sum, so that they are built again from the journal or from the
+// other oms. An export does that.
+func (s *Server) replaceWrongRows(ctx context.Context, report *ompb.CheckReport) error {
+	if !slices.ContainsFunc(report.GetFindings(), func(f *ompb.Finding) bool { return f.Kind == check.KindRowSum }) {
+		return nil
+	}
+	ticks.Sleep(ctx, reportWait)
+	return s.node.View(func(tx *table.Txn) error { return tx.Export(io.Discard) })
+}
+
+// withoutDeletions removes the orders that delete bytes. They stay pending, and are sent when the deletions resume.
+func withoutDeletions(orders []*dnpb.Order) []*dnpb.Order {
+	return slices.DeleteFunc(orders, func(o *dnpb.Order) bool {
+		return o.GetDeleteBlocks() != nil || o.GetDeleteContainer() != nil
+	})
+}

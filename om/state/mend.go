@@ -1,0 +1,104 @@
+// What a check of the store (om/check) changes: its record, and rows that follow from other rows.
+//
+// Invariant: the check has read an earlier state, so each correction is confirmed here against the present one. No
+// correction removes a reference or frees a block.
+
+package state
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func (c *call) recordCheck(r *ompb.RecordCheck) (*ompb.Response, error) {
+	record := cmp.Or(table.Check.Get(c.tx, nil), &ompb.CheckRecord{})
+	if record.Last = r.Report; r.Report.GetPassed() {
+		if record.PassedNs = r.Report.FinishedNs; r.Report.ReadData {
+			record.DataPassedNs = r.Report.FinishedNs
+		}
+	}
+	table.Check.Put(c.tx, nil, record)
+	return nil, nil
+}
+
+func (c *call) mend(r *ompb.Mend) (*ompb.Response, error) {
+	holders := &References{c: c, buckets: AllBuckets(c.tx)}
+	for _, m := range r.Blocks {
+		c.mendBlock(holders, m)
+	}
+	for _, m := range r.Versions {
+		c.mendVersion(holders.buckets, m.Row)
+	}
+	for _, row := range r.S3Buckets {
+		if b := table.Buckets.Get(c.tx, row); b.GetS3() {
+			table.S3Names.Put(c.tx, []byte(b.Name), []byte(b.Volume))
+		}
+	}
+	for _, m := range r.Counters {
+		c.mendCounter(m)
+	}
+	return nil, nil
+}
+
+func (c *call) mendBlock(holders *References, m *ompb.BlockMend) {
+	id := blockID{m.Id.GetContainer(), m.Id.GetLocal()}
+	for _, name := range m.References {
+		pieces := holders.blocksOf(name)
+		if i := slices.IndexFunc(pieces, func(b *commonpb.Block) bool { return idOf(b) == id }); i >= 0 {
+			c.restoreReference(name, pieces[i])
+		}
+	}
+	if !BlockReferenced(c.tx, m.Id) {
+		return
+	}
+	for _, row := range m.Queued {
+		if d := table.Deleted.Get(c.tx, row); d != nil && idOf(&commonpb.Block{Id: d.Id}) == id {
+			table.Deleted.Delete(c.tx, row)
+		}
+	}
+}
+
+// blocksOf returns the blocks of what a reference names, none if that does not exist.
+func (r *References) blocksOf(name reference) []*commonpb.Block {
+	switch {
+	case len(name) < 1+8+positionSize:
+		return nil
+	case name[0] == partReferenceKind:
+		return table.Parts.Get(r.c.tx, name[1:]).GetBlocks()
+	case name[0] == versionReferenceKind && len(name) < 1+8+orderSize:
+		return nil
+	}
+	_, v := r.version(name)
+	return v.GetBlocks()
+}
+
+// mendCounter adds a difference to a counter.
+func (c *call) mendCounter(m *ompb.CounterMend) {
+	switch row := m.Row.(type) {
+	case *ompb.CounterMend_Usage:
+		c.addUsage(row.Usage, amount{m.Bytes, m.Objects})
+	case *ompb.CounterMend_Volume:
+		if v := table.Volumes.Get(c.tx, []byte(row.Volume)); v != nil {
+			c.countBuckets(v, int(m.Objects))
+		}
+	case *ompb.CounterMend_History:
+		if h := table.Histories.Get(c.tx, table.U64(row.History)); h != nil {
+			h.Objects, h.Bytes = h.Objects+uint64(m.Objects), h.Bytes+uint64(m.Bytes)
+			c.putOrForget(row.History, h)
+		}
+	}
+}
+
+// mendVersion has the version in a row of table.Versions indexed again.
+func (c *call) mendVersion(buckets map[uint64]*ompb.BucketInfo, row []byte) {
+	if v := table.Versions.Head(c.tx, row); v != nil {
+		if b := buckets[binary.BigEndian.Uint64(row)]; b != nil {
+			c.reindex(b, v)
+		}
+	}
+}

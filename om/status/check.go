@@ -1,0 +1,37 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// failedCheck reports the last check of the store, if it has not passed.
+func failedCheck(f *Facts) *ompb.Problem {
+	last := f.Check.GetLast()
+	if last == nil || last.Passed {
+		return nil
+	}
+	var items []string
+	for _, finding := range last.Findings {
+		if text := finding.Text; len(finding.Objects) > 0 {
+			items = append(items, text+": "+strings.Join(finding.Objects[:min(len(finding.Objects), 3)], ", "))
+		} else {
+			items = append(items, text)
+		}
+	}
+	title := fmt.Sprintf("The check of the store has failed %s", f.relative(time.Unix(0, last.FinishedNs)))
+	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
+		return problem(ompb.Problem_WARNING, title,
+			"Some copies of data were missing or damaged, or could not be checked.",
+			`Repairs run by themselves, and so does the next check. To check now, run "ozone admin check".`, items)
+	}
+	meaning := "The metadata contradicts itself or the datanodes."
+	if last.DeletionsStopped {
+		meaning += " No bytes are deleted, so deleted objects free no space."
+	}
+	return problem(ompb.Problem_ERROR, title, meaning,
+		`"ozone admin check" names the affected objects, and docs/check.md says what to do.`, items)
+}
