@@ -38,6 +38,7 @@ type modelChange struct {
 	user   string
 	before *modelObject // nil: the key was missing
 	undo   bool
+	writes bool // false: it deletes the key
 }
 
 type modelState map[string]modelObject
@@ -115,9 +116,9 @@ func (m *historyModel) set(b *modelBucket, key string, o *modelObject) {
 		b.changes = map[string][]modelChange{}
 	}
 	if old, ok := b.now[key]; ok {
-		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old, m.undoing})
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old, m.undoing, o != nil})
 	} else if o != nil {
-		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil, m.undoing})
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil, m.undoing, true})
 	}
 	if o != nil {
 		b.now[key] = modelObject{content: o.content, write: o.write, stay: m.Int(), writer: m.actor, restored: o.write != m.step, since: m.step}
@@ -222,7 +223,7 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 	now, exists := b.now[key]
 	log, last := b.changes[key], s.deleted[key]
 	m.undoing = true
-	switch found, remover, changed := m.foundBySuspect(b, key, s.step); {
+	switch found, removal, changed := m.foundBySuspect(b, key, s.step); {
 	case !changed:
 	case found == nil && exists && mode == "&exact" && s.purged && now.write <= s.step: // not the suspect's upload
 		if o := m.withoutSuspectsAppends(now, s.step); o != now {
@@ -234,28 +235,28 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 		m.set(b, key, &last)
 	case found == nil, exists && found.content == now.content:
 	case mode == "" && exists && found.stay == now.stay: // only an exact undo cuts off appends
-	case mode == "" && found.since > s.step && found.writer == remover: // a temporary key
+	case mode == "" && found.since > s.step && found.writer == removal.user && !(removal.writes && exists): // a temporary key
 	default:
 		m.set(b, key, found)
 	}
 	m.compare(b.name, "", b.now)
 }
 
-// foundBySuspect returns what a key had before the suspect's last series of changes after a step, who has removed that
+// foundBySuspect returns what a key had before the suspect's last series of changes after a step, the removal of that
 // object, and whether there is such a series. Undos do not end the series.
-func (m *historyModel) foundBySuspect(b *modelBucket, key string, since int) (found *modelObject, remover string, changed bool) {
-	log, o, user := b.changes[key], new(b.now[key]), ""
+func (m *historyModel) foundBySuspect(b *modelBucket, key string, since int) (found *modelObject, removal modelChange, changed bool) {
+	log, o, next := b.changes[key], new(b.now[key]), modelChange{}
 	for i := len(log) - 1; ; i-- {
 		if o != nil {
 			if cut := m.withoutSuspectsAppends(*o, max(since, o.since)); cut != *o {
-				found, remover, changed = &cut, user, true
+				found, removal, changed = &cut, next, true
 			}
 		}
 		if i < 0 || log[i].step <= since || (log[i].user != m.suspect && !log[i].undo) {
-			return found, remover, changed
+			return found, removal, changed
 		}
-		if o, user = log[i].before, log[i].user; user == m.suspect {
-			found, remover, changed = o, user, true
+		if o, next = log[i].before, log[i]; next.user == m.suspect {
+			found, removal, changed = o, next, true
 		}
 	}
 }

@@ -65,6 +65,15 @@ func TestReplicaHeadersAreSigned(t *testing.T) {
 	}
 }
 
+// A copy with a date in the future would hide all copies that follow it until that date.
+func TestCopyFromTheFuture(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket/k", "", replicaOf(time.Now().Add(10*time.Minute).Format(time.RFC3339))...)
+	later := replicaOf(time.Now().Add(time.Hour).Format(time.RFC3339))
+	w.fails("alice", "PUT /bucket/k", "", 400, "InvalidArgument", later...)
+}
+
 // The requests of a MinIO server that replicates a bucket. Versions and delete markers keep their
 // ids and their order, even if they arrive late, and their tags change in place.
 func TestMinIOReplication(t *testing.T) {

@@ -66,3 +66,13 @@ func TestVersionRunAgain(t *testing.T) {
 		t.Errorf("%d newer noncurrent versions, want none", f.newer)
 	}
 }
+
+// A rename keeps the date of the object, so an attacker could otherwise make a version noncurrent since long ago.
+func TestRenamedVersionDoesNotBackdateItsPredecessor(t *testing.T) {
+	var w versionRun
+	w.next(&ompb.KeyInfo{Key: "k", Latest: true, ModifiedNs: 1, OrderNs: 1000})
+	w.next(&ompb.KeyInfo{Key: "k", ModifiedNs: 2, OrderNs: 2})
+	if since := w.next(nil).since; since.UnixNano() != 1000 {
+		t.Errorf("the version is noncurrent since %d, want 1000", since.UnixNano())
+	}
+}

@@ -132,12 +132,13 @@ func (t *trial) acceptUndo(want *expectedBucket, before, got *bucketView) {
 			return v.DeleteMarker || got.info.Versioning == ""
 		})
 		want.versions[key] = kept
+		sources := append(slices.Clone(named), before.currentObjects()[key]) // it may be repeated above a returning version
 		for _, v := range got.versions[key] {
 			if indexOfVersion(kept, v.id) >= 0 {
 				continue
 			}
 			isSource := func(source *ompb.KeyInfo) bool { return source != nil && beginsWith(source, v.KeyInfo) }
-			if v.Size != sizeOfBlocks(v.Blocks) || (!v.DeleteMarker && !slices.ContainsFunc(named, isSource)) {
+			if v.Size != sizeOfBlocks(v.Blocks) || (!v.DeleteMarker && !slices.ContainsFunc(sources, isSource)) {
 				t.Fatalf("the undo has given %s the version %v, which it does not name", want.name, v.KeyInfo)
 			}
 			v.restored = true

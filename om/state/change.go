@@ -151,7 +151,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		return
 	}
 	c.beginPeriod(why, v)
-	v.AddedIndex = c.index
+	v.AddedIndex, v.AddedBy = c.index, ""
 	if v.Serial != 0 { // an undo puts it back
 		return
 	}
@@ -186,3 +186,7 @@ func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
 
 // writer returns the actor who has made a version the current one.
 func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }
+
+// author returns the actor who has added a version to its key. The writer is another one if the removal of newer
+// versions has made the version current again.
+func author(v *ompb.KeyInfo) string { return cmp.Or(v.AddedBy, writer(v)) }

@@ -81,6 +81,7 @@ func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
 	if v = table.Keys.Brief(c.tx, row); v == nil { // after an error of the storage
 		return
 	}
+	v.AddedBy = author(v)
 	c.beginPeriod(why, v)
 	table.Keys.Change(c.tx, row, v)
 	if why.undo {

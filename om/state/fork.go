@@ -84,7 +84,7 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	if v == nil || (len(owners) > 0 && !slices.Contains(owners, v.Owner)) {
 		return nil
 	}
-	v.Owner, v.Writer, v.ByUndo, v.Acl, v.VersionId = b.Owner, "", false, nil, ""
+	v.Owner, v.Writer, v.AddedBy, v.ByUndo, v.Acl, v.VersionId = b.Owner, "", "", false, nil, ""
 	v.AddedIndex, v.CurrentSince = b.Fork.CreatedIndex, b.Fork.CreatedIndex
 	v.Retention, v.LegalHold, v.LegalHoldOff = nil, false, false
 	if v.Meta != nil && b.Fork.Filter.GetNoTags() {

@@ -48,10 +48,11 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	for i, rm := range c.removals(r.BucketId, from, r.ToIndex) {
 		enough := i == dropPage || (r.MaxObjects > 0 && out.Objects >= r.MaxObjects) ||
 			(r.MaxBytes > 0 && out.FreedBytes >= r.MaxBytes)
-		written, life := uint64(0), int64(0)
+		var v *ompb.KeyInfo
 		if thins {
-			written, life = c.lifeOf(rm)
+			v = table.Past.Head(c.tx, rm.row())
 		}
+		written, life := v.GetWrittenIndex(), rm.TimeNs-v.GetWrittenNs()
 		spared := written < r.WrittenFrom || (r.MaxLifeNs > 0 && life >= r.MaxLifeNs) || (r.KeepUndone && rm.Unlisted)
 		if !enough && (rm.pinned(h) || spared) {
 			if out.Kept++; written < r.WrittenFrom && r.MaxLifeNs == 0 && !rm.pinned(h) && !rm.Unlisted {
@@ -63,7 +64,10 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 		} else if !thins {
 			loseStates(h, rm.removed.index, rm.TimeNs)
 		} else {
-			c.noteThinned(h, rm, written)
+			noteThinned(h, rm, written)
+			if author(v) != rm.User {
+				h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
+			}
 		}
 		if !thins {
 			h.SweptTo = append(rm.removalRow(), 0)
@@ -89,17 +93,12 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	table.Past.Put(c.tx, c.index, rm.row(), v)
 	h.Bytes -= whole.Size - v.Size
 	out.Bytes, out.FreedBytes = out.Bytes+whole.Size-v.Size, c.freed
-	c.noteThinned(h, rm, from)
-}
-
-// lifeOf returns the raft index at which a past version was written, and its age in nanoseconds when it was removed.
-func (c *call) lifeOf(rm removal) (written uint64, life int64) {
-	v := table.Past.Head(c.tx, rm.row())
-	return v.GetWrittenIndex(), rm.GetTimeNs() - v.GetWrittenNs()
+	noteThinned(h, rm, from)
+	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index) // anybody may have appended
 }
 
 // noteThinned records that the states from the raft index written up to a removal lack its version.
-func (c *call) noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
+func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 	first := h.ThinnedIndex <= h.OldestIndex // of those that still matter
 	if first || written < h.ThinnedFrom {
 		h.ThinnedFrom = written

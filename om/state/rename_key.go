@@ -55,7 +55,7 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 		return nil, ozerr.New(ozerr.KeyAlreadyExists, "key %q already exists", r.To)
 	}
 	renamed := asNewVersion(proto.CloneOf(k))
-	renamed.Key = r.To
+	renamed.Key, renamed.Origin = r.To, 0
 	renamed.Retention, renamed.LegalHold, renamed.LegalHoldOff = retentionFor(b, nil, c.latest()), false, false
 	deletion := edit{old: k, event: notification.RemovedDelete}
 	if b.Versioning != "" {

@@ -20,17 +20,17 @@ type keyUndo struct {
 	*undoPlanner
 	past []pastVersion // those that were removed after the moment, the oldest first
 	cur  period        // its version is nil if the key does not exist
+
+	to, firstChange uint64 // see target
 }
 
 // step returns the step that gives the key its current version, or nil if the key needs none.
 func (k keyUndo) step() *ompb.UndoStep {
-	cur := k.cur.version
-	to, firstChange := k.target()
+	cur, to := k.cur.version, max(k.to, k.existed)
 	changedLater := max(cur.GetCurrentSince(), cur.GetGeneration()) > k.until
-	if firstChange == 0 || firstChange > k.until || (k.r.Exact && changedLater) {
+	if k.firstChange == 0 || k.firstChange > k.until || (k.r.Exact && changedLater) {
 		return nil
 	}
-	to = max(to, k.existed)
 	want := k.periodAt(to)
 	switch {
 	case k.refill && cur != nil:
@@ -39,7 +39,7 @@ func (k keyUndo) step() *ompb.UndoStep {
 	case k.refillsLast || (want.version == nil && cur == nil && !k.r.Exact):
 		want, to = k.lastUpload(), present
 	case want.version == nil && k.r.Exact && k.r.By != "" && k.plan.Incomplete &&
-		cur != nil && cur.WrittenIndex <= k.at:
+		cur != nil && cur.WrittenIndex <= to:
 		want = k.cur // it was only renamed or copied, and its original may be gone
 	}
 	if want.version == nil {
@@ -52,7 +52,8 @@ func (k keyUndo) step() *ompb.UndoStep {
 	if sameObject(step.Version, cur) {
 		return nil
 	}
-	if !k.r.Exact && !k.r.ShortLived && !k.refill && isShortLived(step) {
+	overwritten := cur != nil && k.removal(want).GetOverwritten()
+	if !k.r.Exact && !k.r.ShortLived && !k.refill && !overwritten && isShortLived(step) {
 		addToSample(k.plan.ShortLived, k.cur.key)
 		return nil
 	}

@@ -74,7 +74,8 @@ func (u *undoPlanner) resolve() (err error) {
 	}
 	h := c.history(u.source)
 	purged := r.At.GetSnapshot() == "" && u.at < h.PurgedIndex // a purged key would seem to be a new one
-	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged)
+	evicted := u.at < h.ThinnedOthers                          // the undo of one user also returns what others wrote after the moment
+	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged) || (r.By != "" && evicted)
 	if u.existed = u.at; hasExpired(h, u.at) {
 		u.existed = max(u.at, h.OldestIndex)
 	}
@@ -132,7 +133,9 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 		cur.Blocks, cur.Parts = nil, nil
 	}
 	planned := map[uint64]bool{} // by serial
-	if step := (keyUndo{u, past, period{pastVersion{bucket: u.bucket.Id, key: key}, cur}}).step(); step != nil {
+	k := keyUndo{undoPlanner: u, past: past, cur: period{pastVersion{bucket: u.bucket.Id, key: key}, cur}}
+	k.to, k.firstChange = k.target()
+	if step := k.step(); step != nil {
 		// The step of a key that was written during the undo fails, like that of one that is written later.
 		step.Replaces, step.Restore.IfGeneration = cur != nil, min(cur.GetGeneration(), u.began)
 		if u.bucket.Versioning == "" {
@@ -140,7 +143,7 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 		}
 		planned[step.Version.Serial] = true
 		if key != u.from.key || u.from.removed == (position{}) {
-			u.plan.Steps = append(u.plan.Steps, step)
+			k.addStep(step)
 		}
 	}
 	if u.bucket.Versioning == "" || u.source != u.bucket {
@@ -150,7 +153,7 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 		func(p pastVersion, row []byte) int { return bytes.Compare(p.row(), row) })
 	for _, name := range past[first:] {
 		p := u.read(name)
-		if planned[p.version.Serial] || !u.isMissing(p) || u.wouldHide(p.version, cur) {
+		if planned[p.version.Serial] || !k.isMissing(p) || u.wouldHide(p.version, cur) {
 			continue
 		}
 		if len(u.plan.Steps) == u.limit {
@@ -159,16 +162,38 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 		}
 		step := u.restoreStep(p, present)
 		step.Restore.Noncurrent, planned[p.version.Serial] = true, true
-		u.plan.Steps = append(u.plan.Steps, step)
+		k.addStep(step)
+	}
+}
+
+// addStep adds a step to the page. The history can have several copies of a null version, with more or fewer appends.
+// The step names the longest one, because the version that returns occupies the place of all others.
+func (k keyUndo) addStep(step *ompb.UndoStep) {
+	k.plan.Steps = append(k.plan.Steps, step)
+	r, v := step.Restore, step.Version
+	if k.source.Versioning == "" || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 {
+		return
+	}
+	size := v.Size
+	for _, name := range k.past {
+		if other := table.Past.Head(k.c.tx, name.row()); sameVersion(other, v) && other.Size > size {
+			r.RemovedIndex, r.RemovedOrdinal, size = name.removed.index, name.removed.ordinal, other.Size
+			r.AtIndex = cmp.Or(r.AtIndex, v.Generation)
+		}
 	}
 }
 
 // isMissing reports whether the undo has to put a past version back among the versions of its key.
-func (u *undoPlanner) isMissing(p period) bool {
-	r, v := u.removal(p), p.version
-	existed := v.AddedIndex <= u.existed || (u.refillsLast && !v.DeleteMarker)
-	return r.GetErased() && existed && p.removed.index <= u.until && cmp.Or(u.r.By, r.User) == r.User &&
-		u.c.findByOrder(u.bucket, p.key, orderOf(v)) == nil
+func (k keyUndo) isMissing(p period) bool {
+	r := k.removal(p)
+	return r.GetErased() && k.isOwed(p.version) && p.removed.index <= k.until && cmp.Or(k.r.By, r.User) == r.User &&
+		k.c.findByOrder(k.bucket, p.key, orderOf(p.version)) == nil
+}
+
+// isOwed reports whether a version belongs to the state to which the key returns.
+func (k keyUndo) isOwed(v *ompb.KeyInfo) bool {
+	ofOthers := k.r.By != "" && author(v) != k.r.By && v.AddedIndex < cmp.Or(k.firstChange, present)
+	return v.AddedIndex <= k.existed || ofOthers || (k.refillsLast && !v.DeleteMarker)
 }
 
 // wouldHide reports whether v is a delete marker that would hide cur, an object that a user has brought back by

@@ -49,7 +49,7 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	case r.Noncurrent && (b.Versioning == "" || r.DeletedId != 0 || r.Delete), !r.Noncurrent && v.GetDeleteMarker():
 		return ozerr.New(ozerr.InvalidRequest, "the past version cannot be restored in this way")
 	case r.Noncurrent:
-		return c.change(b, why, c.putBack(b, v, nil)...)
+		return c.change(b, why, c.putBackBelowLaterWrites(b, v)...)
 	case cur.GetGeneration() != r.IfGeneration:
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since the undo was planned")
 	case r.Delete && cur == nil:
@@ -104,6 +104,20 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 		return nil
 	}
 	return []edit{e}
+}
+
+// putBackBelowLaterWrites is putBack for a version that must not hide what a client has written since. A version
+// would do that if its date is from a clock that was ahead. The newest version is then repeated above it.
+func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []edit {
+	edits := c.putBack(b, v, nil)
+	top := c.findByOrder(b, v.Key, orderOf(c.newest(b, v.Key)))
+	switch {
+	case top == nil || top.Imported || top.Serial <= v.Serial || !orderOf(top).older(orderOf(v)):
+		return edits
+	case top.DeleteMarker:
+		return append(edits, edit{new: c.newMarker(v.Key), getsID: true, event: notification.RemovedMarker})
+	}
+	return append(edits, edit{new: c.restoredCopy(b, top, true), getsID: true, event: notification.CreatedCopy})
 }
 
 // restoredCopy turns a past version into a new one. If renewed is set, it gets the present date. Like any new version,

@@ -21,9 +21,9 @@ func isShortLived(step *ompb.UndoStep) bool {
 	return (step.CreatedLater && lived < time.Hour) || (isLockFile(v.Key, v.Size) && lived < 24*time.Hour)
 }
 
-// releasesLock reports whether a removal is that of a lock file by the program that has held it.
+// releasesLock reports whether a removal is the deletion of a lock file by the program that has held it.
 func (r removal) releasesLock(tx *table.Txn) bool {
-	if !isLockFile(r.Key, r.Size) {
+	if r.Overwritten || !isLockFile(r.Key, r.Size) {
 		return false
 	}
 	v := table.Past.Head(tx, r.row())

@@ -227,6 +227,7 @@ func divide(info, head, rest *ompb.KeyInfo) {
 		CurrentSince: take(&rest.CurrentSince),
 		Writer:       take(&rest.Writer),
 		ByUndo:       take(&rest.ByUndo),
+		AddedBy:      take(&rest.AddedBy),
 		WrittenIndex: take(&rest.WrittenIndex),
 		WrittenNs:    take(&rest.WrittenNs),
 	}

@@ -5762,6 +5762,7 @@ type KeyInfo struct {
 	CurrentSince  uint64 `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"` // raft index at which it last became the current version, or else added_index
 	Writer        string `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                  // the actor (see Request) who made it current; "": the owner
 	ByUndo        bool   `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                   // an undo made it current
+	AddedBy       string `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                 // the actor who added it at added_index; "": the writer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6018,6 +6019,13 @@ func (x *KeyInfo) GetByUndo() bool {
 		return x.ByUndo
 	}
 	return false
+}
+
+func (x *KeyInfo) GetAddedBy() string {
+	if x != nil {
+		return x.AddedBy
+	}
+	return ""
 }
 
 // Appends has the state of the parts of a key, so that the next append does not have to read
@@ -18196,6 +18204,7 @@ type BucketHistory struct {
 	ThinnedIndex      uint64 `protobuf:"varint,340,opt,name=thinned_index,json=thinnedIndex,proto3" json:"thinned_index,omitempty"`
 	ThinnedNs         int64  `protobuf:"varint,341,opt,name=thinned_ns,json=thinnedNs,proto3" json:"thinned_ns,omitempty"`
 	ThinnedFrom       uint64 `protobuf:"varint,420,opt,name=thinned_from,json=thinnedFrom,proto3" json:"thinned_from,omitempty"`                   // states before this index lack nothing that thinning has dropped
+	ThinnedOthers     uint64 `protobuf:"varint,422,opt,name=thinned_others,json=thinnedOthers,proto3" json:"thinned_others,omitempty"`             // like thinned_index, for versions that were removed by another than their author
 	ExpiringSnapshots uint32 `protobuf:"varint,421,opt,name=expiring_snapshots,json=expiringSnapshots,proto3" json:"expiring_snapshots,omitempty"` // snapshots with SnapshotInfo.expires_ns
 	PurgedIndex       uint64 `protobuf:"varint,520,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`                   // states before this index may lack keys that a purge of a prefix has erased
 	unknownFields     protoimpl.UnknownFields
@@ -18389,6 +18398,13 @@ func (x *BucketHistory) GetThinnedNs() int64 {
 func (x *BucketHistory) GetThinnedFrom() uint64 {
 	if x != nil {
 		return x.ThinnedFrom
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetThinnedOthers() uint64 {
+	if x != nil {
+		return x.ThinnedOthers
 	}
 	return 0
 }
@@ -19190,7 +19206,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xa2\b\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xbd\b\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19236,7 +19252,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"generation\x12#\n" +
 	"\rcurrent_since\x18\x1d \x01(\x04R\fcurrentSince\x12\x16\n" +
 	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
-	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\"P\n" +
+	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\x12\x19\n" +
+	"\badded_by\x18  \x01(\tR\aaddedBy\"P\n" +
 	"\aAppends\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\rR\x05parts\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1b\n" +
@@ -20390,7 +20407,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vlast_second\x18\x04 \x01(\x03R\n" +
 	"lastSecond\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\xd9\x06\n" +
+	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\x81\a\n" +
 	"\rBucketHistory\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12 \n" +
@@ -20421,7 +20438,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rthinned_index\x18\xd4\x02 \x01(\x04R\fthinnedIndex\x12\x1e\n" +
 	"\n" +
 	"thinned_ns\x18\xd5\x02 \x01(\x03R\tthinnedNs\x12\"\n" +
-	"\fthinned_from\x18\xa4\x03 \x01(\x04R\vthinnedFrom\x12.\n" +
+	"\fthinned_from\x18\xa4\x03 \x01(\x04R\vthinnedFrom\x12&\n" +
+	"\x0ethinned_others\x18\xa6\x03 \x01(\x04R\rthinnedOthers\x12.\n" +
 	"\x12expiring_snapshots\x18\xa5\x03 \x01(\rR\x11expiringSnapshots\x12\"\n" +
 	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndexB\f\n" +
 	"\n" +

@@ -82,6 +82,10 @@ func (s Handlers) mustKeep(r *request.Request, on *request.Resource, id string) 
 	return id != "" && s.Access.Allow(r.Unrecorded(), on, "s3:DeleteObject", ref) != nil, nil
 }
 
+// maxClockSkew is how far the date of a copy may be ahead, as for signatures. Until that date, the copy hides the
+// copies that follow it.
+const maxClockSkew = 15 * time.Minute
+
 // readOriginal reads the headers of an import.
 func readOriginal(r *request.Request) (*original, error) {
 	o := &original{
@@ -94,7 +98,7 @@ func readOriginal(r *request.Request) (*original, error) {
 	}
 	var err error
 	o.modified, err = time.Parse(time.RFC3339Nano, date)
-	if err != nil || !o.modified.After(time.Unix(0, 0)) || o.modified.After(time.Now().Add(24*time.Hour)) {
+	if err != nil || !o.modified.After(time.Unix(0, 0)) || o.modified.After(time.Now().Add(maxClockSkew)) {
 		return o, s3err.Argument("x-minio-source-mtime", request.Text(date),
 			"The date must be in the past and in the format of RFC 3339.")
 	}
