@@ -225,7 +225,7 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 	m.undoing = true
 	switch found, removal, changed := m.foundBySuspect(b, key, s.step); {
 	case !changed:
-	case found == nil && exists && mode == "&exact" && s.purged && now.write <= s.step: // not the suspect's upload
+	case found == nil && exists && mode == "&exact" && s.purged && now.write < removal.step: // not the suspect's upload
 		if o := m.withoutSuspectsAppends(now, s.step); o != now {
 			m.set(b, key, &o)
 		}
