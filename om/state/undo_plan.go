@@ -74,7 +74,8 @@ func (u *undoPlanner) resolve() (err error) {
 	}
 	h := c.history(u.source)
 	purged := r.At.GetSnapshot() == "" && u.at < h.PurgedIndex // a purged key would seem to be a new one
-	evicted := u.at < h.ThinnedOthers                          // the undo of one user also returns what others wrote after the moment
+	// The undo of one user also returns what others wrote after the moment.
+	evicted := u.at < h.ThinnedOthers
 	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged) || (r.By != "" && evicted)
 	if u.existed = u.at; hasExpired(h, u.at) {
 		u.existed = max(u.at, h.OldestIndex)
