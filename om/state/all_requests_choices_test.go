@@ -121,6 +121,19 @@ func (t *trial) dateSeries() func() int64 {
 	}
 }
 
+// datesTowardsAnEnd returns a source of dates that close in on the first or the last possible date, and never repeat.
+func (t *trial) datesTowardsAnEnd() func() int64 {
+	date, end, divisor := t.m.now, oneOf[int64](t, 1, 1<<62), 2+t.Int64N(30)
+	return func() int64 {
+		if rest := (date - end) / divisor; max(rest, -rest) > 1000 {
+			date = end + rest
+		} else {
+			date += int64(cmp.Compare(end, date))
+		}
+		return date
+	}
+}
+
 // original returns the id and the date that a write claims to have had in another store. Each may be missing.
 func (t *trial) original(at target) (id string, date int64) {
 	if t.habit.dates != nil {

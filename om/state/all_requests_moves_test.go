@@ -26,6 +26,7 @@ func allMoves() []move {
 		{(*trial).deleteObjects, 8, true},
 		{(*trial).deleteManyVersions, 2, false},
 		{(*trial).churn, 3, false},
+		{(*trial).exhaust, 3, false},
 		{(*trial).tagObject, 3, true},
 		{(*trial).setObjectACL, 1, true},
 		{(*trial).lockObject, 4, true},
@@ -58,13 +59,23 @@ func (t *trial) writeMany()          { t.writeRun(t.target()) }
 func (t *trial) deleteManyVersions() { t.prune(t.target()) }
 
 // churn plans the next steps, in which one key gets and loses versions in turn.
-func (t *trial) churn() {
-	at := t.target()
+func (t *trial) churn() { t.churnAt(t.target()) }
+
+func (t *trial) churnAt(at target) {
 	now := func() target { return target{t.seen.named(at.info.Name), at.key} }
 	for range 1 + t.IntN(3) {
 		t.planned = append(t.planned, func() { t.writeRun(now()) }, func() { t.prune(now()) })
 	}
 	t.planned = append(t.planned, func() { t.habit.write(t, now()) })
+}
+
+// exhaust is churn by a caller who tries to use up the range of dates, in a bucket that keeps versions.
+func (t *trial) exhaust() {
+	t.habit = t.newHabit()
+	t.habit.dates = t.datesTowardsAnEnd()
+	at := target{t.seen.named(t.habit.bucket), t.habit.key}
+	t.send(setVersions(at.info.Name, enabled))
+	t.churnAt(at)
 }
 
 // writeRun writes many versions of one key, like an import, or a program that saves its state often.
