@@ -680,13 +680,20 @@ func TestBytesForPublishedObject(t *testing.T) {
 
 // appendWhile adds two bytes to an object of four, calls meanwhile between them, and returns the status.
 func (w *town) appendWhile(who, path string, meanwhile func()) int {
+	return w.putWhile(who, path, meanwhile, "X-Amz-Write-Offset-Bytes", "4")
+}
+
+// putWhile sends a PUT of two bytes, calls meanwhile between them, and returns the status.
+func (w *town) putWhile(who, path string, meanwhile func(), header ...string) int {
 	body, bytes := io.Pipe()
 	r, err := http.NewRequestWithContext(w.Context(), "PUT", w.url+path, body)
 	if err != nil {
 		w.Fatal(err)
 	}
 	r.ContentLength = 2
-	r.Header.Set("X-Amz-Write-Offset-Bytes", "4")
+	for i := 0; i+1 < len(header); i += 2 {
+		r.Header.Set(header[i], header[i+1])
+	}
 	r.Header.Set("Expect", "100-continue") // the client sends the body when the gateway reads it
 	s3gtest.Signer{AccessKey: who, Secret: w.signers[who].secret}.Header(r, "UNSIGNED-PAYLOAD")
 	status := make(chan int)

@@ -196,6 +196,9 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := g.authorize(r, row, on); err != nil {
 		return err
 	}
+	if g.cfg.Secure {
+		r.Confirm = func(r *request.Request) error { return g.confirm(r, row, on) }
+	}
 	err := row.handle(w, r, on)
 	if errors.Is(err, ozerr.EncryptionRequired) {
 		g.encryption.Plain.Remove(r.Bucket)
@@ -224,6 +227,15 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 	}
 	r.Incoming.SetVerified()
 	return invalid
+}
+
+// confirm repeats the identification and the decision of authorize with the present users and policies.
+func (g *gateway) confirm(r *request.Request, row *row, on *request.Resource) error {
+	again, err := g.access.ConfirmCaller(r)
+	if err != nil || row.public || row.decides != "" {
+		return err
+	}
+	return g.access.AllowOperation(again.Unrecorded(), &request.Resource{Gives: on.Gives})
 }
 
 func (g *gateway) leave(t *frontend.Ticket) {

@@ -486,13 +486,13 @@ func TestDeletedUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := service.Authenticate(t.Context(), "eve", ""); err != nil {
+	if _, _, err := service.Authenticate(t.Context(), "eve", "", time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if err := service.Directory().DeleteUser(t.Context(), "eve"); err != nil {
 		t.Fatal(err)
 	}
-	if caller, _, err := service.Authenticate(t.Context(), "eve", ""); err == nil {
+	if caller, _, err := service.Authenticate(t.Context(), "eve", "", time.Now()); err == nil {
 		t.Errorf("a deleted user is %+v", caller)
 	}
 }

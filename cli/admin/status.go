@@ -101,9 +101,9 @@ func describeChecks(s statusJSON) string {
 	case s.CheckPassed.IsZero():
 		return "none has passed yet"
 	case s.DataCheckPassed.IsZero():
-		return "passed " + humanize.Time(s.CheckPassed)
+		return "last passed " + humanize.Time(s.CheckPassed)
 	}
-	return fmt.Sprintf("passed %s; with all data %s", humanize.Time(s.CheckPassed), humanize.Time(s.DataCheckPassed))
+	return fmt.Sprintf("last passed %s; with all data %s", humanize.Time(s.CheckPassed), humanize.Time(s.DataCheckPassed))
 }
 
 // countDisks says how many disks of a store work.

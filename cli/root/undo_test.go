@@ -117,5 +117,9 @@ func TestUndoAsks(t *testing.T) {
 	ozone("sh bucket delete -r -y s3v/photos", "", 0)
 	create()
 	ozone("sh key put s3v/photos/notes -", "encrypted", 0)
-	ozone("undo photos", "1\nyes\n", 255, "has other content there: notes", "--as photos-old")
+	ozone("undo photos", "1\nyes\n", 255, "has another object there: notes", "--as photos-old")
+	ozone("undo photos --at 5m -y", "", 255, "was deleted after that moment", "ozone undo /s3v/photos")
+
+	ozone("sh bucket fork /s3v/photos /s3v/photos-test --expires 2h", "", 0)
+	ozone("undo photos-test --at 5m -y", "", 0, "The bucket is a fork that is deleted at")
 }

@@ -105,7 +105,25 @@ func (u *undo) run(ctx context.Context, a cli.URI) error {
 	if err := u.resolveSnapshot(ctx); err != nil {
 		return err
 	}
-	return u.confirmAndRestore(ctx)
+	if err := u.confirmAndRestore(ctx); err != nil {
+		return err
+	}
+	return u.checkSameBucket(ctx, a.BucketRef())
+}
+
+// checkSameBucket returns an error if the name has belonged to another bucket since the moment. The undo has not
+// brought back the objects of that bucket.
+func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error {
+	at := u.options.At.Time
+	if at.IsZero() || at.After(u.bucket.Created) {
+		return nil
+	}
+	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
+	if !slices.ContainsFunc(deleted, func(b client.Bucket) bool { return !b.History.Deleted.Before(at) }) {
+		return err
+	}
+	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that moment, and its `+
+		`objects are not back: run "ozone undo %s" without --at, and choose the deletion`, bucketPath(u.bucket))
 }
 
 // resolveSnapshot checks the snapshot that --at names. If there is none, a duration such as 5m means "5m ago".

@@ -59,3 +59,17 @@ func TestUndoOfAUserWithUncoveredVersions(t *testing.T) {
 		})
 	}
 }
+
+// An attacker can overwrite his own work under another name, for example anonymously.
+func TestUndoOfAUserNamesWhatAnotherHasChangedSince(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "a", 1)
+	m.put("bkt", "k", 2)
+	r := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState(), By: "mallory"}
+	m.must(by("mallory", remove("bkt", "a")))
+	m.putAs("mallory", 3)
+	m.putAs("accomplice", 4)
+	if left := m.plan(r).Superseded; left.Count != 1 || left.First != "k" {
+		t.Errorf("superseded: %v", left)
+	}
+}

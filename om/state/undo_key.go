@@ -133,6 +133,18 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 	return first
 }
 
+// isSuperseded reports whether PlanUndo.By has deleted or overwritten the key before the series of changes that is
+// undone. An attacker can cause that with a second identity, so the administrator must hear of it.
+func (k keyUndo) isSuperseded() bool {
+	return k.r.By != "" && slices.ContainsFunc(k.past, func(name pastVersion) bool {
+		if index := name.removed.index; index >= cmp.Or(k.firstChange, present) || index > k.until {
+			return false
+		}
+		r := k.removal(period{pastVersion: name})
+		return r.GetUser() == k.r.By && !r.Retagged && r.CurrentSince < name.removed.index
+	})
+}
+
 // beforeEviction returns first, unless another user has overwritten p with a version that was evicted from the history
 // later. The key then gets p, which is the last version that is left.
 func (k keyUndo) beforeEviction(first uint64, p period, r *ompb.Removal) uint64 {
@@ -196,9 +208,10 @@ func writtenAt(v *ompb.KeyInfo) uint64 {
 	return v.AddedIndex
 }
 
-// noteTaken counts the key if a deleted bucket had other content there than the new one has.
+// noteTaken counts the key if a deleted bucket had another object there than the new one has. Equal ETags prove
+// nothing, because the writer of a copy can choose them.
 func (k keyUndo) noteTaken() {
-	sameContent := func(p period) bool { return p.version.GetEtag() == k.cur.version.Etag }
+	sameContent := func(p period) bool { return sameObject(p.version, k.cur.version) }
 	if k.source != k.bucket && !sameContent(k.periodAfter(k.at)) && !sameContent(k.lastUpload()) {
 		addToSample(k.plan.Taken, k.cur.key)
 	}

@@ -34,7 +34,10 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 	u := &undoPlanner{
 		c: c, r: r, bucket: b, source: b, until: present, began: c.newestIndex(), limit: page(r.Limit),
 		refill: !r.Exact && (r.DeletedId != 0 || c.refills(b, r.At)),
-		plan:   &ompb.UndoPlan{ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{}},
+		plan: &ompb.UndoPlan{
+			ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{},
+			Superseded: &ompb.KeySample{},
+		},
 	}
 	if err := u.resolve(); err != nil {
 		return nil, err
@@ -136,6 +139,10 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 	planned := map[uint64]bool{} // by serial
 	k := keyUndo{undoPlanner: u, past: past, cur: period{pastVersion{bucket: u.bucket.Id, key: key}, cur}}
 	k.to, k.firstChange = k.target()
+	begins := key != u.from.key || u.from.removed == (position{}) // no earlier page has steps of this key
+	if begins && k.isSuperseded() {
+		addToSample(u.plan.Superseded, key)
+	}
 	if step := k.step(); step != nil {
 		// The step of a key that was written during the undo fails, like that of one that is written later.
 		step.Replaces, step.Restore.IfGeneration = cur != nil, min(cur.GetGeneration(), u.began)
@@ -143,7 +150,7 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 			step.Refusal = errorResponse(u.c.checkKept(u.bucket, cur, present))
 		}
 		planned[step.Version.Serial] = true
-		if key != u.from.key || u.from.removed == (position{}) {
+		if begins {
 			k.addStep(step)
 		}
 	}

@@ -22,7 +22,7 @@ func failedCheck(f *Facts) *ompb.Problem {
 			items = append(items, text)
 		}
 	}
-	title := fmt.Sprintf("The check of the store has failed %s", f.relative(time.Unix(0, last.FinishedNs)))
+	title := fmt.Sprintf("The last check of the store failed (%s)", f.relative(time.Unix(0, last.FinishedNs)))
 	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
 		return problem(ompb.Problem_WARNING, title,
 			"Some copies of data were missing or damaged, or could not be checked.",

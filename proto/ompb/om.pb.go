@@ -16086,7 +16086,8 @@ type UndoPlan struct {
 	Incomplete    bool                   `protobuf:"varint,340,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                  // versions of that state may have been dropped
 	ShortLived    *KeySample             `protobuf:"bytes,470,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // keys that were left out, see PlanUndo.short_lived
 	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                             // keys that stay because they were created after `at`, and that were overwritten
-	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has other content there
+	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has another object there
+	Superseded    *KeySample             `protobuf:"bytes,621,opt,name=superseded,proto3" json:"superseded,omitempty"`                   // keys in which a change of `by` stays, because another user has changed them afterwards
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16159,6 +16160,13 @@ func (x *UndoPlan) GetNewer() *KeySample {
 func (x *UndoPlan) GetTaken() *KeySample {
 	if x != nil {
 		return x.Taken
+	}
+	return nil
+}
+
+func (x *UndoPlan) GetSuperseded() *KeySample {
+	if x != nil {
+		return x.Superseded
 	}
 	return nil
 }
@@ -20232,7 +20240,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"shortLived\x12\x15\n" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
-	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xf8\x01\n" +
+	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xae\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -20242,7 +20250,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vshort_lived\x18\xd6\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
 	"shortLived\x12*\n" +
 	"\x05newer\x18\xd7\x03 \x01(\v2\x13.ozone.om.KeySampleR\x05newer\x12*\n" +
-	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\"7\n" +
+	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\x124\n" +
+	"\n" +
+	"superseded\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\n" +
+	"superseded\"7\n" +
 	"\tKeySample\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\tR\x05first\"\x98\x02\n" +
@@ -21074,46 +21085,47 @@ var file_ompb_om_proto_depIdxs = []int32{
 	171, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
 	171, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
 	171, // 344: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	173, // 345: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 346: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	226, // 347: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 348: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 349: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	226, // 350: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 351: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 352: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 353: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 354: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 355: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 356: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 357: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 358: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 359: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 360: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 361: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 362: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 363: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 364: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 365: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 366: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 367: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 368: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 369: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 370: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 371: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 372: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	239, // 373: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 374: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 375: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 376: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	240, // 377: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	240, // 378: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 379: ozone.om.operation:type_name -> ozone.om.Operation
-	380, // [380:380] is the sub-list for method output_type
-	380, // [380:380] is the sub-list for method input_type
-	379, // [379:380] is the sub-list for extension type_name
-	377, // [377:379] is the sub-list for extension extendee
-	0,   // [0:377] is the sub-list for field type_name
+	171, // 345: ozone.om.UndoPlan.superseded:type_name -> ozone.om.KeySample
+	173, // 346: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 347: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	226, // 348: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 349: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 350: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	226, // 351: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 352: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 353: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 354: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 355: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 356: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 357: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 358: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 359: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 360: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 361: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 362: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 363: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 364: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 365: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 366: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 367: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 368: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 369: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 370: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 371: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 372: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 373: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	239, // 374: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 375: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 376: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 377: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	240, // 378: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	240, // 379: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 380: ozone.om.operation:type_name -> ozone.om.Operation
+	381, // [381:381] is the sub-list for method output_type
+	381, // [381:381] is the sub-list for method input_type
+	380, // [380:381] is the sub-list for extension type_name
+	378, // [378:380] is the sub-list for extension extendee
+	0,   // [0:378] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

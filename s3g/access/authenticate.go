@@ -76,7 +76,7 @@ func (a *Control) identify(r *request.Request, token string, verify func(secret 
 			return err
 		}
 		if err = verify(secret); err == nil {
-			r.Caller, r.Secret = caller, secret
+			r.Caller, r.Secret, r.Token = caller, secret, token
 			return nil
 		}
 		if !a.keys.Outdated(request.Text(r.Auth.AccessKey)) {
@@ -115,7 +115,7 @@ func (a *Control) FindCaller(r *request.Request, token string) (*iam.Caller, str
 	if len(r.Auth.AccessKey) > maxAccessKey {
 		return nil, "", unknown
 	}
-	caller, secret, err := a.IAM.Authenticate(r.Context(), request.Text(r.Auth.AccessKey), token)
+	caller, secret, err := a.IAM.Authenticate(r.Context(), request.Text(r.Auth.AccessKey), token, r.Start)
 	if errors.Is(err, ozerr.UserNotFound) {
 		return nil, "", unknown
 	}
@@ -126,14 +126,22 @@ func (a *Control) FindCaller(r *request.Request, token string) (*iam.Caller, str
 // is now. It fails if the credentials are no longer valid.
 func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error) {
 	again := *r
-	again.Start, again.Budget = time.Now(), new(authz.Budget)
+	again.Start = time.Now()
 	if !r.Auth.Date.IsZero() { // s3:signatureAge limits when a request may begin, not how long it takes
 		again.Auth.Date = r.Auth.Date.Add(again.Start.Sub(r.Start))
 	}
+	return a.ConfirmCaller(&again)
+}
+
+// ConfirmCaller returns r with the user or session as it is now, and fails if the credentials have been revoked. As in
+// AWS, a session has to be valid only at the start of a request.
+func (a *Control) ConfirmCaller(r *request.Request) (*request.Request, error) {
+	again := *r
+	again.Budget = new(authz.Budget)
 	if !a.Secure || r.Caller == nil {
 		return &again, nil
 	}
-	caller, secret, err := a.FindCaller(r, SecurityToken(r))
+	caller, secret, err := a.FindCaller(r, r.Token)
 	if err != nil {
 		return nil, err
 	}

@@ -3,16 +3,18 @@ package iam
 import (
 	"context"
 	"crypto/hmac"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
 // Authenticate returns the caller whose requests are signed with an access key, and the secret to
-// verify the signature with. sessionToken is "" for permanent keys. The error is an *s3err.Error
-// with the code of S3, or ozerr.UserNotFound.
-func (s *Service) Authenticate(ctx context.Context, accessKey, sessionToken string) (*Caller, string, error) {
+// verify the signature with. sessionToken is "" for permanent keys; a session must not have expired
+// when the request began. The error is an *s3err.Error with the code of S3, or ozerr.UserNotFound.
+func (s *Service) Authenticate(ctx context.Context, accessKey, sessionToken string,
+	began time.Time) (*Caller, string, error) {
 	if sessionToken != "" {
-		return s.session(ctx, accessKey, sessionToken)
+		return s.session(ctx, accessKey, sessionToken, began)
 	}
 	if s.IsRoot(accessKey) {
 		return root(), s.cfg.RootSecretKey, nil
@@ -33,13 +35,13 @@ func (s *Service) Authenticate(ctx context.Context, accessKey, sessionToken stri
 }
 
 // session returns the caller and the secret of a session.
-func (s *Service) session(ctx context.Context, accessKey, sealed string) (*Caller, string, error) {
+func (s *Service) session(ctx context.Context, accessKey, sealed string, began time.Time) (*Caller, string, error) {
 	bad := s3err.InvalidToken.WithField("Token-0", sealed)
 	t, err := s.sealer.unseal(sealed)
 	if err != nil || t.Key != accessKey {
 		return nil, "", bad
 	}
-	if s.now().Unix() >= t.Expires {
+	if began.Unix() >= t.Expires {
 		return nil, "", s3err.ExpiredToken.WithField("Token-0", sealed)
 	}
 	base, err := s.parent(ctx, t)
@@ -60,7 +62,7 @@ func (s *Service) session(ctx context.Context, accessKey, sealed string) (*Calle
 // users are valid as long as the access key that began them has the same secret.
 func (s *Service) parent(ctx context.Context, t *token) (*Caller, error) {
 	if t.Kind != roleSession {
-		user, secret, err := s.Authenticate(ctx, t.Parent, "")
+		user, secret, err := s.Authenticate(ctx, t.Parent, "", s.now())
 		switch {
 		case err != nil || hmac.Equal(t.Proof, s.sealer.proof(secret)):
 			return user, err

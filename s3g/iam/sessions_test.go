@@ -27,7 +27,7 @@ func TestSessionsEndWithTheirSecret(t *testing.T) {
 			t.Fatal(body)
 		}
 		return func(s *Service) error {
-			_, _, err := s.Authenticate(t.Context(), element(body, "AccessKeyId"), element(body, "SessionToken"))
+			_, _, err := s.Authenticate(t.Context(), element(body, "AccessKeyId"), element(body, "SessionToken"), s.now())
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func TestSessionsOfRootEnd(t *testing.T) {
 	_, body := serve(t, before, Request{Caller: root(), AccessKey: "admin", Secret: "leaked"}, "AssumeRole",
 		"DurationSeconds", "604800") // MinIO's longest
 	access := func(s *Service) error {
-		_, _, err := s.Authenticate(t.Context(), element(body, "AccessKeyId"), element(body, "SessionToken"))
+		_, _, err := s.Authenticate(t.Context(), element(body, "AccessKeyId"), element(body, "SessionToken"), s.now())
 		return err
 	}
 	if err := access(before); err != nil {
@@ -167,7 +167,7 @@ func TestChainsOfRolesExpireWithTheirAccessKey(t *testing.T) {
 		if element(body, "Expiration") != end.Format(timeFormat) {
 			t.Fatalf("session %d of a key until %s: %s", n+1, end, body)
 		}
-		session, _, err := s.Authenticate(t.Context(), element(body, "AccessKeyId"), element(body, "SessionToken"))
+		session, _, err := s.Authenticate(t.Context(), element(body, "AccessKeyId"), element(body, "SessionToken"), s.now())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,6 +31,8 @@ type Options struct {
 	MaxSize int64
 	// MinSize is the smallest size; a smaller body is EntityTooSmall.
 	MinSize int64
+	// Confirm, if it is not nil, is called when the body is complete and valid. Its error is that of the body.
+	Confirm func() error
 }
 
 // Verifier checks the chain of signatures of an aws-chunked body; *sigv4.ChunkSigner implements
@@ -65,6 +67,7 @@ type Body struct {
 	internal bool
 	maxSize  int64
 	minSize  int64
+	confirm  func() error
 
 	digests                 digester
 	iMD5, iSHA256, iChecked int        // indexes in digests; -1: not computed
@@ -95,7 +98,7 @@ func Open(r *http.Request, o Options) (*Body, error) {
 		c.algorithm = wanted
 	}
 	b := newBody(r.Body, c, o.MaxSize)
-	b.minSize = o.MinSize
+	b.minSize, b.confirm = o.MinSize, o.Confirm
 	if o.Always && wanted != nil && wanted != c.algorithm {
 		b.added = wanted
 		b.digests.add(wanted)

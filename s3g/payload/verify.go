@@ -17,7 +17,8 @@ func (b *Body) verify() {
 	}
 	b.verified = true
 	b.digests.finish()
-	for _, check := range [...]func(*Body) error{(*Body).checkSHA256, (*Body).checkMD5, (*Body).checkChecksum} {
+	checks := [...]func(*Body) error{(*Body).checkSHA256, (*Body).checkMD5, (*Body).checkChecksum, (*Body).checkCaller}
+	for _, check := range checks {
 		if err := check(b); err != nil {
 			b.err = err
 			return
@@ -34,6 +35,13 @@ func (b *Body) verify() {
 }
 
 func (b *Body) sum(i int) []byte { return b.digests.sums[i].hash.Sum(b.buf[:0]) }
+
+func (b *Body) checkCaller() error {
+	if b.confirm == nil {
+		return nil
+	}
+	return b.confirm()
+}
 
 func (b *Body) checkSHA256() error {
 	if b.iSHA256 < 0 {

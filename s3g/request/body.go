@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
@@ -13,6 +14,10 @@ import (
 
 // MaxXML is the largest document of a request in bytes.
 const MaxXML = 2 << 20
+
+// slowBody is the duration of a body from which the caller's rights are checked again at its end. Otherwise the holder
+// of a stolen key could keep a request open, and complete it long after the key was revoked.
+const slowBody = time.Second
 
 // ReadBody reads the body of the request and verifies the digests in its headers.
 func ReadBody(r *Request, o payload.Options) ([]byte, error) {
@@ -65,6 +70,15 @@ func ReadDigested(r *Request, v any) error {
 // OpenBody opens the body of the request. In secure mode it verifies the signatures of the chunks
 // and the trailer.
 func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
+	if r.Confirm != nil {
+		opened := time.Now()
+		o.Confirm = func() error {
+			if time.Since(opened) < slowBody {
+				return nil
+			}
+			return r.Confirm(r)
+		}
+	}
 	if r.Secret == "" {
 		return payload.Open(r.Request, o)
 	}

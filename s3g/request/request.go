@@ -62,6 +62,10 @@ type Request struct {
 	Auth   sigv4.Auth
 	Caller *iam.Caller // whose signature was verified; nil for anonymous callers and in open mode
 	Secret string      // of the caller; "" in open mode
+	Token  string      // of the caller's session; "" for permanent keys
+
+	// Confirm decides again whether the caller may make the request. It is nil in open mode.
+	Confirm func(*Request) error
 }
 
 // Remote returns the address of the client for logs.

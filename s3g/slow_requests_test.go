@@ -1,0 +1,47 @@
+package s3g_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
+)
+
+// The holder of a stolen key must not be able to complete a request after the owner has revoked the key.
+func TestSlowRequestNeedsItsRightsUntilTheEnd(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket?policy", jsonPolicy("Allow", `"*"`, `"s3:PutObject"`, ""))
+	clerk := w.clerk("s3:*")
+	w.ok("root", "PUT /office", "")
+	slowly := func(change func()) func() {
+		return func() {
+			change()
+			time.Sleep(1100 * time.Millisecond) // only a body of more than a second is confirmed
+		}
+	}
+	if status := w.putWhile("bob", "/bucket/allowed", slowly(func() {})); status != 200 {
+		t.Errorf("a slow PUT has the status %d", status)
+	}
+	removePolicy := func() { w.ok("alice", "DELETE /bucket?policy", "") }
+	if status := w.putWhile("bob", "/bucket/denied", slowly(removePolicy)); status != 403 {
+		t.Errorf("after the removal of the policy, the PUT has the status %d", status)
+	}
+	w.fails("alice", "GET /bucket/denied", "", 404, "NoSuchKey")
+	api := &world{url: w.url, client: http.DefaultClient}
+	root := s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	stolen := api.credentials(t, root, "iam", "CreateAccessKey", "UserName", clerk)
+	w.signers[stolen.AccessKey] = signer{stolen.AccessKey, stolen.Secret}
+	revoke := func() {
+		status, _, body := api.query(t, root, "iam", "DeleteAccessKey", "UserName", clerk, "AccessKeyId", stolen.AccessKey)
+		if status != 200 {
+			t.Errorf("%d %s", status, body)
+		}
+	}
+	if status := w.putWhile(stolen.AccessKey, "/office/denied", slowly(revoke)); status != 403 {
+		t.Errorf("after the revocation of the key, the PUT has the status %d", status)
+	}
+	w.fails("root", "GET /office/denied", "", 404, "NoSuchKey")
+}
