@@ -121,5 +121,5 @@ func TestUndoAsks(t *testing.T) {
 	ozone("undo photos --at 5m -y", "", 255, "was deleted after that moment", "ozone undo /s3v/photos")
 
 	ozone("sh bucket fork /s3v/photos /s3v/photos-test --expires 2h", "", 0)
-	ozone("undo photos-test --at 5m -y", "", 0, "The bucket is a fork that is deleted at")
+	ozone("undo photos-test --at 5m -y", "", 0, "The bucket is a fork that expires at")
 }

@@ -127,7 +127,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
-		fmt.Fprintf(u.s.Out, "The bucket is a fork that is deleted at %s, unless it has a snapshot.\n",
+		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
 			h.Expires.Format(time.RFC3339))
 	}
 	if n := o.shortLived; n.Count > 0 {
