@@ -43,6 +43,17 @@ type testBroker struct {
 	restart               func()          // breaks the connections
 }
 
+// await returns the messages when there are n, or after a minute. The MQTT broker acknowledges before it delivers.
+func (b testBroker) await(n int) []string {
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	got := b.got()
+	for began := time.Now(); len(got) < n && time.Since(began) < time.Minute; <-tick.C {
+		got = b.got()
+	}
+	return got
+}
+
 // startKafka starts a Kafka broker with TLS.
 func startKafka(t *testing.T) testBroker {
 	config, ca := certificate(t)
@@ -119,18 +130,14 @@ func TestBrokers(t *testing.T) {
 			if err := good.Send(testContext(t), []Record{record("ObjectCreated:Put", "a b"), record("ObjectRemoved:Delete", "a b")}); err != nil {
 				t.Fatal(err)
 			}
+			b.await(2) // otherwise a message on the next connection could overtake them inside the broker
 			b.restart()
 			for err := errors.New("not sent"); err != nil; err = good.SendRaw(testContext(t), []byte("{}")) {
 				if testContext(t).Err() != nil {
 					t.Fatal(err)
 				}
 			}
-			tick := time.NewTicker(time.Millisecond)
-			defer tick.Stop()
-			got := b.got()
-			for began := time.Now(); len(got) < 3 && time.Since(began) < time.Minute; <-tick.C { // MQTT acknowledges first
-				got = b.got()
-			}
+			got := b.await(3)
 			if len(got) != 3 || !strings.Contains(got[0], `"EventName":"s3:ObjectCreated:Put","Key":"bkt/a b"}`) ||
 				!strings.Contains(got[1], `"eventName":"ObjectRemoved:Delete"`) || !strings.HasSuffix(got[2], " {}") {
 				t.Errorf("%q", got)
