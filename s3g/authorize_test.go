@@ -685,12 +685,18 @@ func (w *town) appendWhile(who, path string, meanwhile func()) int {
 
 // putWhile sends a PUT of two bytes, calls meanwhile between them, and returns the status.
 func (w *town) putWhile(who, path string, meanwhile func(), header ...string) int {
+	return w.sendWhile(who, "PUT "+path, "!?", meanwhile, header...)
+}
+
+// sendWhile sends a request, calls meanwhile before the last byte of its body, and returns the status.
+func (w *town) sendWhile(who, op, content string, meanwhile func(), header ...string) int {
+	method, path, _ := strings.Cut(op, " ")
 	body, bytes := io.Pipe()
-	r, err := http.NewRequestWithContext(w.Context(), "PUT", w.url+path, body)
+	r, err := http.NewRequestWithContext(w.Context(), method, w.url+path, body)
 	if err != nil {
 		w.Fatal(err)
 	}
-	r.ContentLength = 2
+	r.ContentLength = int64(len(content))
 	for i := 0; i+1 < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
@@ -707,9 +713,9 @@ func (w *town) putWhile(who, path string, meanwhile func(), header ...string) in
 		_ = resp.Body.Close()
 		status <- resp.StatusCode
 	}()
-	_, _ = bytes.Write([]byte("!")) // the status shows errors
+	_, _ = bytes.Write([]byte(content[:len(content)-1])) // the status shows errors
 	meanwhile()
-	_, _ = bytes.Write([]byte("?"))
+	_, _ = bytes.Write([]byte(content[len(content)-1:]))
 	_ = bytes.Close()
 	return <-status
 }

@@ -193,12 +193,14 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := g.history.Locate(r); err != nil {
 		return err
 	}
+	decided := false // authorize reads some documents before it decides
+	if g.cfg.Secure {
+		r.Confirm = func(r *request.Request) error { return g.confirm(r, on, decided) }
+	}
 	if err := g.authorize(r, row, on); err != nil {
 		return err
 	}
-	if g.cfg.Secure {
-		r.Confirm = func(r *request.Request) error { return g.confirm(r, row, on) }
-	}
+	decided = !row.public && row.decides == ""
 	err := row.handle(w, r, on)
 	if errors.Is(err, ozerr.EncryptionRequired) {
 		g.encryption.Plain.Remove(r.Bucket)
@@ -229,13 +231,18 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 	return invalid
 }
 
-// confirm repeats the identification and the decision of authorize with the present users and policies.
-func (g *gateway) confirm(r *request.Request, row *row, on *request.Resource) error {
+// confirm gives r the present rights of its caller, and makes on forget its lookups, so that all later decisions use
+// the present users and policies. If the gateway has decided about the operation already, it decides again.
+func (g *gateway) confirm(r *request.Request, on *request.Resource, decided bool) error {
 	again, err := g.access.ConfirmCaller(r)
-	if err != nil || row.public || row.decides != "" {
+	if err != nil {
 		return err
 	}
-	return g.access.AllowOperation(again.Unrecorded(), &request.Resource{Gives: on.Gives})
+	r.Caller, *on = again.Caller, request.Resource{Gives: on.Gives}
+	if !decided {
+		return nil
+	}
+	return g.access.AllowOperation(again.Unrecorded(), on)
 }
 
 func (g *gateway) leave(t *frontend.Ticket) {

@@ -2,6 +2,7 @@ package s3g_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,4 +45,35 @@ func TestSlowRequestNeedsItsRightsUntilTheEnd(t *testing.T) {
 		t.Errorf("after the revocation of the key, the PUT has the status %d", status)
 	}
 	w.fails("root", "GET /office/denied", "", 404, "NoSuchKey")
+}
+
+// The gateway decides about these requests only after it has read their documents.
+func TestSlowDocumentIsJudgedByThePresentRights(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	api := &world{url: w.url, client: http.DefaultClient}
+	root := s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	w.ok("root", "PUT /office", "")
+	w.ok("root", "PUT /office/k", "")
+	documents := map[string]string{
+		"PUT /office/k?tagging": "<Tagging><TagSet><Tag><Key>a</Key><Value>stolen</Value></Tag></TagSet></Tagging>",
+		"POST /office?delete":   "<Delete><Object><Key>k</Key></Object></Delete>",
+	}
+	clerks := map[string]string{}
+	for op := range documents {
+		clerks[op] = w.clerk("s3:*")
+	}
+	for op, doc := range documents {
+		w.ok(clerks[op], "GET /office/k", "")
+		w.sendWhile(clerks[op], op, doc, func() {
+			status, _, body := api.query(t, root, "iam", "DeleteUserPolicy", "UserName", clerks[op], "PolicyName", "rights")
+			if status != 200 {
+				t.Errorf("%d %s", status, body)
+			}
+			time.Sleep(1100 * time.Millisecond)
+		}, "Content-MD5", contentMD5(doc))
+		if tags := w.ok("root", "GET /office/k?tagging", ""); strings.Contains(tags, "stolen") {
+			t.Errorf("%s: %s", op, tags)
+		}
+	}
 }
