@@ -79,14 +79,13 @@ func (s *Service) path(r *http.Request) string {
 
 // Serve handles a request to the API.
 func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
-	c := s.newCall(r)
 	name, current := strings.CutPrefix(s.path(r.Request), "v3/")
 	op, known := operations()[name]
-	limit, err := c.maxBody(name, &op)
+	limit, err := s.newCall(r).maxBody(name, &op)
 	if err != nil {
 		return err
 	}
-	c.Body, err = request.ReadBody(r, payload.Options{MaxSize: limit})
+	body, err := request.ReadBody(r, payload.Options{MaxSize: limit})
 	switch {
 	case err != nil:
 		return err
@@ -95,6 +94,8 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Re
 	case !known || op.method != r.Method:
 		return unavailable(r.Method, name)
 	}
+	c := s.newCall(r) // only now, because the caller may have lost rights during a slow body
+	c.Body = body
 	result, err := c.execute(&op)
 	c.Name("Status", c.Query.Get("status"))
 	r.Record.Decided(request.Verdict{Action: c.Action, Resource: c.Resource, Decision: c.Decision, Op: name,
