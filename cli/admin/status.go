@@ -103,7 +103,8 @@ func describeChecks(s statusJSON) string {
 	case s.DataCheckPassed.IsZero():
 		return "last passed " + humanize.Time(s.CheckPassed)
 	}
-	return fmt.Sprintf("last passed %s; with all data %s", humanize.Time(s.CheckPassed), humanize.Time(s.DataCheckPassed))
+	return fmt.Sprintf("last passed %s; with all data %s", humanize.Time(s.CheckPassed),
+		humanize.Time(s.DataCheckPassed))
 }
 
 // countDisks says how many disks of a store work.
