@@ -232,13 +232,23 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 }
 
 // confirm gives r the present rights of its caller, and makes on forget its lookups, so that all later decisions use
-// the present users and policies. If the gateway has decided about the operation already, it decides again.
+// the present users and policies. It repeats the earlier decisions, and if decided is set, that about the operation.
 func (g *gateway) confirm(r *request.Request, on *request.Resource, decided bool) error {
 	again, err := g.access.ConfirmCaller(r)
 	if err != nil {
 		return err
 	}
+	granted := on.Granted
 	r.Caller, *on = again.Caller, request.Resource{Gives: on.Gives}
+	for _, decideAgain := range granted {
+		b, err := g.access.BucketOf(r, on)
+		if err == nil {
+			err = decideAgain(r.Caller, b)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if !decided {
 		return nil
 	}

@@ -47,6 +47,21 @@ func TestSlowRequestNeedsItsRightsUntilTheEnd(t *testing.T) {
 	w.fails("root", "GET /office/denied", "", 404, "NoSuchKey")
 }
 
+// The PUT stays allowed, but not the tags that it gives the object.
+func TestSlowRequestNeedsAllItsPermissions(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket?policy", jsonPolicy("Allow", `"*"`, `"s3:*"`, ""))
+	status := w.putWhile("bob", "/bucket/k", func() {
+		w.ok("alice", "PUT /bucket?policy", jsonPolicy("Allow", `"*"`, `"s3:PutObject"`, ""))
+		time.Sleep(1100 * time.Millisecond)
+	}, "X-Amz-Tagging", "a=b")
+	if status != 403 {
+		t.Errorf("the PUT has the status %d", status)
+	}
+}
+
 // The gateway decides about these requests only after it has read their documents.
 func TestSlowDocumentIsJudgedByThePresentRights(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -119,6 +120,9 @@ func TestUndoAsks(t *testing.T) {
 	ozone("sh key put s3v/photos/notes -", "encrypted", 0)
 	ozone("undo photos", "1\nyes\n", 255, "has another object there: notes", "--as photos-old")
 	ozone("undo photos --at 5m -y", "", 255, "was deleted after that moment", "ozone undo /s3v/photos")
+	ozone("sh bucket delete -r -y s3v/photos", "", 0)
+	ozone("sh bucket undelete s3v/photos --at "+time.Now().Add(-5*time.Minute).UTC().Format(time.RFC3339), "", 0)
+	ozone("sh key cat s3v/photos/notes", "", 0, "good")
 
 	ozone("sh bucket fork /s3v/photos /s3v/photos-test --expires 2h", "", 0)
 	ozone("undo photos-test --at 5m -y", "", 0, "The bucket is a fork that expires at")

@@ -34,13 +34,14 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			if u.store = c; err != nil {
 				return err
 			}
+			b := firstDeletedAfter(deleted, u.options.At)
 			if !merge {
-				return u.undelete(ctx, deleted[0], name)
+				return u.undelete(ctx, b, name)
 			}
 			if u.bucket, err = c.GetBucket(ctx, a.BucketRef(), ""); err != nil {
 				return err
 			}
-			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, deleted[0].History.Full), deleted[0].ID
+			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, b.History.Full), b.ID
 			return u.confirmAndRestore(ctx)
 		}),
 	}
@@ -51,6 +52,18 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 	f.Uint64Var(&id, "id", 0, "the `id` of the bucket, if several had the name (default: the last one)")
 	cmd.MarkFlagsMutuallyExclusive("as", "merge")
 	return cmd
+}
+
+// firstDeletedAfter returns the bucket that was the first to be deleted after a time, or else the last deleted one.
+// deleted has the latest deletion first.
+func firstDeletedAfter(deleted []client.Bucket, at client.Moment) client.Bucket {
+	chosen := deleted[0]
+	for _, b := range deleted {
+		if !at.Time.IsZero() && !b.History.Deleted.Before(at.Time) {
+			chosen = b
+		}
+	}
+	return chosen
 }
 
 // undelete brings back a deleted bucket and its keys, under another name unless that is "".

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -310,7 +311,25 @@ func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error
 	if q.Bucket.Policy, _, err = a.Policies.Of(r.Context(), n.Bucket); err != nil {
 		return err
 	}
-	return a.decided(r, q, q.Decide())
+	if err := a.decided(r, q, q.Decide()); err != nil {
+		return err
+	}
+	if r.Incoming != nil {
+		on.Granted = append(on.Granted, a.repetition(r, *on, n))
+	}
+	return nil
+}
+
+// repetition returns a function for request.Resource.Granted.
+func (a *Control) repetition(r *request.Request, on request.Resource, n Need) func(*iam.Caller, client.Bucket) error {
+	return func(caller *iam.Caller, b client.Bucket) error {
+		again := r.Unrecorded()
+		again.Caller, again.Budget, on.Granted = caller, new(authz.Budget), nil
+		if b.ID == n.Bucket.ID {
+			n.Bucket = b
+		}
+		return a.Decide(again, &on, n)
+	}
 }
 
 // AccessBucket returns what decisions need of a bucket.

@@ -50,14 +50,6 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 	if err := s.Access.Allow(put, on, put.Action, put.KeyRef()); err != nil {
 		return err
 	}
-	if r.Confirm != nil {
-		put.Confirm = func(put *request.Request) error {
-			if err := r.Confirm(put); err != nil {
-				return err
-			}
-			return s.Access.Allow(put.Unrecorded(), on, put.Action, put.KeyRef())
-		}
-	}
 	r.Incoming.SetVerified()
 	o, err := s.storeObject(w.Header(), put, on, limits)
 	if err != nil {

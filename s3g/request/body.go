@@ -15,9 +15,9 @@ import (
 // MaxXML is the largest document of a request in bytes.
 const MaxXML = 2 << 20
 
-// slowBody is the duration of a body from which the caller's rights are checked again at its end. Otherwise the holder
-// of a stolen key could keep a request open, and complete it long after the key was revoked.
-const slowBody = time.Second
+// ConfirmAfter is the age of a request from which the caller's rights are checked again at the end of its body.
+// Otherwise the holder of a stolen key could keep a request open, and complete it long after the key was revoked.
+const ConfirmAfter = time.Second
 
 // ReadBody reads the body of the request and verifies the digests in its headers.
 func ReadBody(r *Request, o payload.Options) ([]byte, error) {
@@ -71,9 +71,8 @@ func ReadDigested(r *Request, v any) error {
 // and the trailer.
 func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
 	if r.Confirm != nil {
-		opened := time.Now()
 		o.Confirm = func() error {
-			if time.Since(opened) < slowBody {
+			if time.Since(r.Start) < ConfirmAfter {
 				return nil
 			}
 			return r.Confirm(r)

@@ -3,9 +3,11 @@ package api
 import (
 	"archive/zip"
 	"errors"
+	"io"
 	"mime"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
@@ -74,8 +76,19 @@ func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on 
 	h["Content-Type"] = []string{"application/zip"}
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": form.Get("name")}))
 	w.WriteHeader(http.StatusOK)
-	out := zip.NewWriter(w)
+	return c.writeArchive(w, r, on, a)
+}
+
+// writeArchive sends the objects. The caller decides how long that takes, and may lose its rights meanwhile.
+func (c *Service) writeArchive(w io.Writer, r *request.Request, on *request.Resource, a *archive) error {
+	out, confirmed := zip.NewWriter(w), r.Start
 	for _, key := range a.keys {
+		if r.Confirm != nil && time.Since(confirmed) >= request.ConfirmAfter {
+			if err := r.Confirm(r); err != nil {
+				return err
+			}
+			confirmed = time.Now()
+		}
 		if err := c.archiveObject(r, on, out, key, a.folder); err != nil {
 			return err
 		}
