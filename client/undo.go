@@ -101,7 +101,7 @@ type UndoPlan struct {
 	ShortLived KeySample // left out, see UndoOptions.ShortLived
 	Newer      KeySample // were overwritten, but stay because they were created after the moment
 	Taken      KeySample // with DeletedID: stay away, because the new bucket has other objects under these keys
-	Superseded KeySample // with By: a change of that user stays, because another user has changed the key afterwards
+	Shared     KeySample // with By: that user and another one have changed them, and the change of the other stays
 }
 
 // KeySample is a number of keys, and the first of them.
@@ -163,7 +163,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		ShortLived: KeySample{plan.GetShortLived().GetCount(), plan.GetShortLived().GetFirst()},
 		Newer:      KeySample{plan.GetNewer().GetCount(), plan.GetNewer().GetFirst()},
 		Taken:      KeySample{plan.GetTaken().GetCount(), plan.GetTaken().GetFirst()},
-		Superseded: KeySample{plan.GetSuperseded().GetCount(), plan.GetSuperseded().GetFirst()},
+		Shared:     KeySample{plan.GetShared().GetCount(), plan.GetShared().GetFirst()},
 	}, err
 }
 

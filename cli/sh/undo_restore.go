@@ -24,7 +24,7 @@ type outcome struct {
 	bytes             uint64            // that came back
 	raced, failed     uint64
 	shortLived, newer client.KeySample
-	taken, superseded client.KeySample
+	taken, shared     client.KeySample
 	incomplete        bool          // versions of the moment may have been dropped
 	failure           error         // of the first step that failed
 	err               error         // that has ended the undo
@@ -65,7 +65,7 @@ func (u *undo) eachPage(ctx context.Context, f func(*outcome, []client.UndoStep)
 		result.shortLived.Add(plan.ShortLived)
 		result.newer.Add(plan.Newer)
 		result.taken.Add(plan.Taken)
-		result.superseded.Add(plan.Superseded)
+		result.shared.Add(plan.Shared)
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
 	result.err = running.Wait()
@@ -123,7 +123,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	found := o.changes()+o.raced+o.failed > 0
 	if found {
 		u.summarize(o)
-	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.superseded.Count == 0 && !o.incomplete {
+	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count == 0 && !o.incomplete {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
@@ -137,8 +137,8 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Created after that moment and overwritten since, so only a later one helps: %s.\n",
 			sample(n))
 	}
-	if n := o.superseded; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Changed by %s and later by another user, so only an undo without --by goes back "+
+	if n := o.shared; n.Count > 0 {
+		fmt.Fprintf(u.s.Out, "Changed by %s and by another user, so only an undo without --by goes back "+
 			"to that moment: %s.\n", u.options.By, sample(n))
 	}
 	if n := o.taken; n.Count > 0 {

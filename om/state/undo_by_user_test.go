@@ -69,7 +69,13 @@ func TestUndoOfAUserNamesWhatAnotherHasChangedSince(t *testing.T) {
 	m.must(by("mallory", remove("bkt", "a")))
 	m.putAs("mallory", 3)
 	m.putAs("accomplice", 4)
-	if left := m.plan(r).Superseded; left.Count != 1 || left.First != "k" {
-		t.Errorf("superseded: %v", left)
+	if left := m.plan(r).Shared; left.Count != 1 || left.First != "k" {
+		t.Errorf("shared: %v", left)
+	}
+	r.At = m.thisState()
+	m.putAs("accomplice", 5)
+	m.putAs("mallory", 6)
+	if left := m.plan(r).Shared; left.Count != 1 {
+		t.Errorf("shared in the other order: %v", left)
 	}
 }

@@ -133,16 +133,21 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 	return first
 }
 
-// isSuperseded reports whether PlanUndo.By has deleted or overwritten the key before the series of changes that is
-// undone. An attacker can cause that with a second identity, so the administrator must hear of it.
-func (k keyUndo) isSuperseded() bool {
-	return k.r.By != "" && slices.ContainsFunc(k.past, func(name pastVersion) bool {
-		if index := name.removed.index; index >= cmp.Or(k.firstChange, present) || index > k.until {
-			return false
-		}
+// isShared reports whether both PlanUndo.By and another user have deleted or overwritten the key since the moment. The
+// key then keeps the other user's change. An attacker can cause that with a second identity, so the plan says it.
+func (k keyUndo) isShared() bool {
+	if k.r.By == "" {
+		return false
+	}
+	ofUser, ofOther := k.firstChange != 0, false
+	for _, name := range k.past {
 		r := k.removal(period{pastVersion: name})
-		return r.GetUser() == k.r.By && !r.Retagged && r.CurrentSince < name.removed.index
-	})
+		if r == nil || r.Retagged || r.ByUndo || r.CurrentSince >= name.removed.index || name.removed.index > k.until {
+			continue
+		}
+		ofUser, ofOther = ofUser || r.User == k.r.By, ofOther || r.User != k.r.By
+	}
+	return ofUser && ofOther
 }
 
 // beforeEviction returns first, unless another user has overwritten p with a version that was evicted from the history

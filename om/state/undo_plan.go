@@ -36,7 +36,7 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 		refill: !r.Exact && (r.DeletedId != 0 || c.refills(b, r.At)),
 		plan: &ompb.UndoPlan{
 			ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{},
-			Superseded: &ompb.KeySample{},
+			Shared: &ompb.KeySample{},
 		},
 	}
 	if err := u.resolve(); err != nil {
@@ -140,8 +140,8 @@ func (u *undoPlanner) addKey(key string, past []pastVersion) {
 	k := keyUndo{undoPlanner: u, past: past, cur: period{pastVersion{bucket: u.bucket.Id, key: key}, cur}}
 	k.to, k.firstChange = k.target()
 	begins := key != u.from.key || u.from.removed == (position{}) // no earlier page has steps of this key
-	if begins && k.isSuperseded() {
-		addToSample(u.plan.Superseded, key)
+	if begins && k.isShared() {
+		addToSample(u.plan.Shared, key)
 	}
 	if step := k.step(); step != nil {
 		// The step of a key that was written during the undo fails, like that of one that is written later.

@@ -16087,7 +16087,7 @@ type UndoPlan struct {
 	ShortLived    *KeySample             `protobuf:"bytes,470,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // keys that were left out, see PlanUndo.short_lived
 	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                             // keys that stay because they were created after `at`, and that were overwritten
 	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has another object there
-	Superseded    *KeySample             `protobuf:"bytes,621,opt,name=superseded,proto3" json:"superseded,omitempty"`                   // keys in which a change of `by` stays, because another user has changed them afterwards
+	Shared        *KeySample             `protobuf:"bytes,621,opt,name=shared,proto3" json:"shared,omitempty"`                           // keys that `by` and another user have changed, and that keep the change of the other
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16164,9 +16164,9 @@ func (x *UndoPlan) GetTaken() *KeySample {
 	return nil
 }
 
-func (x *UndoPlan) GetSuperseded() *KeySample {
+func (x *UndoPlan) GetShared() *KeySample {
 	if x != nil {
-		return x.Superseded
+		return x.Shared
 	}
 	return nil
 }
@@ -20240,7 +20240,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"shortLived\x12\x15\n" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
-	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xae\x02\n" +
+	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xa6\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -20250,10 +20250,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vshort_lived\x18\xd6\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
 	"shortLived\x12*\n" +
 	"\x05newer\x18\xd7\x03 \x01(\v2\x13.ozone.om.KeySampleR\x05newer\x12*\n" +
-	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\x124\n" +
-	"\n" +
-	"superseded\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\n" +
-	"superseded\"7\n" +
+	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\x12,\n" +
+	"\x06shared\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\x06shared\"7\n" +
 	"\tKeySample\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\tR\x05first\"\x98\x02\n" +
@@ -21085,7 +21083,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	171, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
 	171, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
 	171, // 344: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	171, // 345: ozone.om.UndoPlan.superseded:type_name -> ozone.om.KeySample
+	171, // 345: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
 	173, // 346: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
 	43,  // 347: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
 	226, // 348: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
