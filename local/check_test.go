@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/check"
@@ -62,6 +63,17 @@ func logWith(t *testing.T, dir string, text []byte) (path string, offset int64) 
 	return "", 0
 }
 
+// awaitMark waits for the record that ends an idle log. Before it, the datanode still looks at the file, so it could
+// find damage and have it repaired before a check begins.
+func awaitMark(t *testing.T, path string) {
+	t.Helper()
+	eventually(t, "the log ends with a mark", func() bool {
+		content, _ := os.ReadFile(path)
+		last := content[max(len(content)-format.RecordHeaderSize, 0):]
+		return bytes.HasPrefix(last, []byte("mOzR")) && format.Type(last[8]) == format.Mark
+	})
+}
+
 func flipBit(path string, offset int64) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -98,7 +110,9 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 				})})
 				openBucket(t, c)
 				do(t, "PUT", c.Endpoint()+"/bucket/victim", body)
-				if err := damage.do(logWith(t, dir, body[:64])); err != nil {
+				path, payload := logWith(t, dir, body[:64])
+				awaitMark(t, path)
+				if err := damage.do(path, payload); err != nil {
 					t.Fatal(err)
 				}
 				r := runCheck(t, c, client.CheckOptions{ReadData: damage.readData})

@@ -45,6 +45,10 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	if broken != nil {
 		return nil, 0, broken
 	}
+	if err := c.checkLength(); err != nil { // the append would hide the loss behind zeros
+		c.markDamaged(err)
+		return nil, 0, ozerr.Wrap(ozerr.DiskFailed, err, "container %d", c.id)
+	}
 	offs := make([]int64, len(recs))
 	end := start
 	for i := range recs {

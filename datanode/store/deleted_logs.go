@@ -3,7 +3,9 @@ package store
 import (
 	"context"
 	"errors"
+	"fmt"
 
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -30,6 +32,17 @@ func (c *container) checkName() error {
 	named, errNamed := f.Size()
 	if own, err := c.file.Size(); err == nil && errNamed == nil && named != own {
 		return errDeleted
+	}
+	return nil
+}
+
+// checkLength returns an error if a healthy log has lost its end. The caller holds appendLock.
+func (c *container) checkLength() error {
+	c.mu.RLock()
+	end, skip := c.end, c.state == dnpb.ContainerState_UNHEALTHY
+	c.mu.RUnlock()
+	if size, err := c.file.Size(); !skip && err == nil && format.AlignUp(size) < end {
+		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, end)
 	}
 	return nil
 }

@@ -57,13 +57,9 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 	c.mu.RLock()
 	durable, closed := c.durable, c.state == dnpb.ContainerState_CLOSED
 	c.mu.RUnlock()
-	err := c.checkName()
-	size, errSize := c.file.Size()
-	c.unlockAppend()
-	if err = cmp.Or(err, errSize); err == nil && format.AlignUp(size) < durable {
-		err = fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, durable)
-	}
-	if err != nil {
+	size, err := c.file.Size()
+	err = cmp.Or(err, c.checkName(), c.checkLength())
+	if c.unlockAppend(); err != nil {
 		return err
 	}
 	if records {

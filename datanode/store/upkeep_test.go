@@ -352,3 +352,26 @@ func TestLogIsMovedBack(t *testing.T) {
 		t.Errorf("after a restart: %v, unhealthy: %v", err, isUnhealthy(s))
 	}
 }
+
+// An append would give a truncated log its length back, with zeros in the place of the lost bytes.
+func TestTruncatedLogIsNotExtended(t *testing.T) {
+	for name, appendTo := range map[string]func(*store.Set) error{
+		"mark":  func(s *store.Set) error { return s.Maintain(ctx, time.Now()) },
+		"block": func(s *store.Set) error { return s.Write(ctx, commitReq(block(1, 2), 0, pool[:9], pool[:9]), pool[:9]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, opt := t.TempDir(), store.DefaultOptions()
+			opt.MinFree = 0
+			s, err := store.Open([]store.Disk{{Dir: dir, FS: vfs.Disk{}}}, opt)
+			must(t, err)
+			defer func() { must(t, s.Close(ctx)) }()
+			keep(t, s, block(1, 1), bytesFor(1, 3000))
+			must(t, os.Truncate(dir+"/containers/0000000000000001.log", 5000))
+			errAppend := appendTo(s)
+			damage, err := s.Inspect(ctx, store.LogID{Container: 1}, false)
+			if errAppend == nil || damage == "" || err != nil {
+				t.Errorf("the append: %v; the inspection: %q, %v", errAppend, damage, err)
+			}
+		})
+	}
+}
