@@ -701,7 +701,10 @@ func (w *town) sendWhile(who, op, content string, meanwhile func(), header ...st
 		r.Header.Set(header[i], header[i+1])
 	}
 	r.Header.Set("Expect", "100-continue") // the client sends the body when the gateway reads it
-	s3gtest.Signer{AccessKey: who, Secret: w.signers[who].secret}.Header(r, "UNSIGNED-PAYLOAD")
+	if who != "" {
+		signer := s3gtest.Signer{AccessKey: who, Secret: w.signers[who].secret, NoRegion: strings.HasPrefix(path, "/minio/")}
+		signer.Header(r, "UNSIGNED-PAYLOAD")
+	}
 	status := make(chan int)
 	go func() {
 		resp, err := (&http.Transport{ExpectContinueTimeout: time.Minute}).RoundTrip(r)

@@ -195,7 +195,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	}
 	decided := false // authorize reads some documents before it decides
 	if g.cfg.Secure {
-		r.Confirm = func(r *request.Request) error { return g.confirm(r, on, decided) }
+		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, on, decided) }
 	}
 	if err := g.authorize(r, row, on); err != nil {
 		return err
@@ -229,30 +229,6 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 	}
 	r.Incoming.SetVerified()
 	return invalid
-}
-
-// confirm gives r the present rights of its caller, and makes on forget its lookups, so that all later decisions use
-// the present users and policies. It repeats the earlier decisions, and if decided is set, that about the operation.
-func (g *gateway) confirm(r *request.Request, on *request.Resource, decided bool) error {
-	again, err := g.access.ConfirmCaller(r)
-	if err != nil {
-		return err
-	}
-	granted := on.Granted
-	r.Caller, *on = again.Caller, request.Resource{Gives: on.Gives}
-	for _, decideAgain := range granted {
-		b, err := g.access.BucketOf(r, on)
-		if err == nil {
-			err = decideAgain(r.Caller, b)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if !decided {
-		return nil
-	}
-	return g.access.AllowOperation(again.Unrecorded(), on)
 }
 
 func (g *gateway) leave(t *frontend.Ticket) {

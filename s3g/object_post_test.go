@@ -17,16 +17,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
-// postForm posts a form with pairs of names and values, and the file f.txt.
-func postForm(t testing.TB, url, content string, fields ...string) (int, http.Header, string) {
-	t.Helper()
+const formType = "multipart/form-data; boundary=xyz"
+
+// formBody returns a form with pairs of names and values, and the file f.txt.
+func formBody(content string, fields ...string) string {
 	var b strings.Builder
 	for i := 0; i+1 < len(fields); i += 2 {
 		fmt.Fprintf(&b, "--xyz\r\nContent-Disposition: form-data; name=%q\r\n\r\n%s\r\n", fields[i], fields[i+1])
 	}
 	fmt.Fprintf(&b, "--xyz\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f.txt\"\r\nContent-Type: image/png\r\n\r\n%s\r\n--xyz--\r\n", content)
+	return b.String()
+}
+
+// postForm posts the form of formBody.
+func postForm(t testing.TB, url, content string, fields ...string) (int, http.Header, string) {
+	t.Helper()
 	c := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	resp, err := c.Post(url, "multipart/form-data; boundary=xyz", strings.NewReader(b.String()))
+	resp, err := c.Post(url, formType, strings.NewReader(formBody(content, fields...)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package s3g_test
 
 import (
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -66,8 +67,6 @@ func TestSlowRequestNeedsAllItsPermissions(t *testing.T) {
 func TestSlowDocumentIsJudgedByThePresentRights(t *testing.T) {
 	t.Parallel()
 	w := newTown(t)
-	api := &world{url: w.url, client: http.DefaultClient}
-	root := s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
 	w.ok("root", "PUT /office", "")
 	w.ok("root", "PUT /office/k", "")
 	documents := map[string]string{
@@ -80,15 +79,71 @@ func TestSlowDocumentIsJudgedByThePresentRights(t *testing.T) {
 	}
 	for op, doc := range documents {
 		w.ok(clerks[op], "GET /office/k", "")
-		w.sendWhile(clerks[op], op, doc, func() {
-			status, _, body := api.query(t, root, "iam", "DeleteUserPolicy", "UserName", clerks[op], "PolicyName", "rights")
-			if status != 200 {
-				t.Errorf("%d %s", status, body)
-			}
-			time.Sleep(1100 * time.Millisecond)
-		}, "Content-MD5", contentMD5(doc))
+		w.sendWhile(clerks[op], op, doc, func() { w.dismiss(clerks[op]) }, "Content-MD5", contentMD5(doc))
 		if tags := w.ok("root", "GET /office/k?tagging", ""); strings.Contains(tags, "stolen") {
 			t.Errorf("%s: %s", op, tags)
 		}
+	}
+}
+
+// dismiss takes all rights from a clerk, and lets the requests under way become old enough to be judged again.
+func (w *town) dismiss(clerk string) {
+	api := &world{url: w.url, client: http.DefaultClient}
+	root := s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	status, _, body := api.query(w.T, root, "iam", "DeleteUserPolicy", "UserName", clerk, "PolicyName", "rights")
+	if status != 200 {
+		w.Errorf("%d %s", status, body)
+	}
+	time.Sleep(1100 * time.Millisecond)
+}
+
+func TestSlowFormIsJudgedByThePresentRights(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	clerk := w.clerk("s3:*")
+	w.ok("root", "PUT /bucket", "")
+	fields := sign(signedForm(map[string]string{"key": "k"}), clerk, w.signers[clerk].secret)
+	post := func(content string, meanwhile func()) int {
+		body := strings.TrimSuffix(formBody(content, append(fields, "key", "k")...), "-\r\n") + "-"
+		return w.sendWhile("", "POST /bucket", body, meanwhile, "Content-Type", formType)
+	}
+	if status := post("allowed", func() {}); status != 204 {
+		t.Fatalf("the form has the status %d", status)
+	}
+	if status := post(strings.Repeat("denied", 10_000), func() { w.dismiss(clerk) }); status != 403 {
+		t.Errorf("after the dismissal, the form has the status %d", status)
+	}
+	if got := w.ok("root", "GET /bucket/k", ""); got != "allowed" {
+		t.Errorf("the object has %d bytes", len(got))
+	}
+}
+
+func TestSlowAdministrationIsJudgedByThePresentRights(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	clerk, op, policy := w.clerk("admin:*"), "PUT /minio/admin/v3/add-canned-policy?name=", iamPolicy("Allow", "s3:*")
+	if status := w.sendWhile(clerk, op+"allowed", policy, func() {}); status != 200 {
+		t.Fatalf("the request has the status %d", status)
+	}
+	if status := w.sendWhile(clerk, op+"denied", policy, func() { w.dismiss(clerk) }); status != 403 {
+		t.Errorf("after the dismissal, the request has the status %d", status)
+	}
+}
+
+func TestSlowArchiveEndsWithItsPermission(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	clerk := w.clerk("s3:*")
+	w.ok("root", "PUT /office", "")
+	w.ok("root", "PUT /office/large", strings.Repeat("x", 24<<20)) // more than the buffers of a connection hold
+	w.ok("root", "PUT /office/late", "a secret")
+	resp, err := http.DefaultClient.Do(w.signers[clerk].request(w, "POST", w.url+"/office?ozone-zip", "prefix=", nil))
+	if err != nil || resp.StatusCode != 200 {
+		t.Fatal(resp, err)
+	}
+	defer resp.Body.Close()
+	w.dismiss(clerk)
+	if content, err := io.ReadAll(resp.Body); err == nil || strings.Contains(string(content), "a secret") {
+		t.Errorf("after the dismissal, the archive has gone on to %d bytes: %v", len(content), err)
 	}
 }

@@ -5,10 +5,8 @@ import (
 	"net/textproto"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/payload/form"
@@ -120,36 +118,6 @@ func (a *Control) FindCaller(r *request.Request, token string) (*iam.Caller, str
 		return nil, "", unknown
 	}
 	return caller, secret, err
-}
-
-// AuthenticateAgain returns the request of an endless response as if it arrived now, with the user or session as it
-// is now. It fails if the credentials are no longer valid.
-func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error) {
-	again := *r
-	again.Start = time.Now()
-	if !r.Auth.Date.IsZero() { // s3:signatureAge limits when a request may begin, not how long it takes
-		again.Auth.Date = r.Auth.Date.Add(again.Start.Sub(r.Start))
-	}
-	return a.ConfirmCaller(&again)
-}
-
-// ConfirmCaller returns r with the user or session as it is now, and fails if the credentials have been revoked. As in
-// AWS, a session has to be valid only at the start of a request.
-func (a *Control) ConfirmCaller(r *request.Request) (*request.Request, error) {
-	again := *r
-	again.Budget = new(authz.Budget)
-	if !a.Secure || r.Caller == nil {
-		return &again, nil
-	}
-	caller, secret, err := a.FindCaller(r, r.Token)
-	if err != nil {
-		return nil, err
-	}
-	if secret != r.Secret {
-		return nil, s3err.AccessDenied.With("The secret of the access key has been replaced.")
-	}
-	again.Caller = caller
-	return &again, nil
 }
 
 // SecurityToken returns the token of temporary credentials, "" if there is none.

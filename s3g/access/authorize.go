@@ -11,7 +11,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
-	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -314,22 +313,10 @@ func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error
 	if err := a.decided(r, q, q.Decide()); err != nil {
 		return err
 	}
-	if r.Incoming != nil {
-		on.Granted = append(on.Granted, a.repetition(r, *on, n))
+	if r.Incoming.Pending() {
+		on.Granted = append(on.Granted, a.repetition(n))
 	}
 	return nil
-}
-
-// repetition returns a function for request.Resource.Granted.
-func (a *Control) repetition(r *request.Request, on request.Resource, n Need) func(*iam.Caller, client.Bucket) error {
-	return func(caller *iam.Caller, b client.Bucket) error {
-		again := r.Unrecorded()
-		again.Caller, again.Budget, on.Granted = caller, new(authz.Budget), nil
-		if b.ID == n.Bucket.ID {
-			n.Bucket = b
-		}
-		return a.Decide(again, &on, n)
-	}
 }
 
 // AccessBucket returns what decisions need of a bucket.

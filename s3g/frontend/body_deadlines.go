@@ -50,6 +50,9 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	return b
 }
 
+// Pending reports whether the client has more to send. b may be nil.
+func (b *Body) Pending() bool { return b != nil && !b.ended }
+
 // SetUnverified marks the client as one without valid credentials. While Read waits for it, other
 // requests can use the slot and the memory of t. buffered means that the operation keeps the whole
 // body in memory. In this case t keeps its memory.

@@ -1,9 +1,6 @@
 package request
 
-import (
-	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/s3g/iam"
-)
+import "github.com/mini-ozone/mini-ozone/client"
 
 // Resource is what a request is about, as om returned it. The decision, the handler and the response use the
 // same values, so a request returns and changes exactly what was authorized. Each part is looked up when it
@@ -15,9 +12,8 @@ type Resource struct {
 	Gives  *Gives // what the document of the request gives the object; nil: what the headers say
 	// SomeBuckets reports whether a list of buckets shows only those to which the caller has rights.
 	SomeBuckets bool
-	// Granted has a function for each permission that a request with a body has got. The function decides again, for
-	// the caller and the bucket as they are later.
-	Granted []func(*iam.Caller, client.Bucket) error
+	// Granted has a function for each permission that was given before the end of the body. It decides again.
+	Granted []func(*Request, *Resource) error
 }
 
 // Found is the result of looking up an object.

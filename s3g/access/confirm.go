@@ -1,0 +1,79 @@
+// A client chooses how long its request takes. So that a revocation cannot be outlasted, a slow request is judged
+// again by the present users and policies before it takes effect.
+
+package access
+
+import (
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+)
+
+// Confirm gives r the present rights of its caller and makes on forget its lookups, so that all later decisions use
+// the present users and policies. It repeats the decisions that have been made. If operationAllowed is set, these
+// include AllowOperation, which looks up the object anew: the handler must change the version that was authorized.
+func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAllowed bool) error {
+	again, err := a.confirmCaller(r)
+	if err != nil {
+		return err
+	}
+	granted := on.Granted
+	r.Caller, *on = again.Caller, request.Resource{Gives: on.Gives}
+	for _, decideAgain := range granted {
+		if err := decideAgain(r.Unrecorded(), on); err != nil {
+			return err
+		}
+	}
+	if !operationAllowed {
+		return nil
+	}
+	return a.AllowOperation(again.Unrecorded(), on)
+}
+
+// repetition returns a function that decides on n again, with the addressed bucket as it is then.
+func (a *Control) repetition(n Need) func(*request.Request, *request.Resource) error {
+	return func(r *request.Request, on *request.Resource) error {
+		b, err := a.BucketOf(r, on)
+		if err != nil {
+			return err
+		}
+		present := n
+		if b.Name == n.Bucket.Name {
+			present.Bucket = b
+		}
+		r.Budget = new(authz.Budget)
+		return a.Decide(r, on, present)
+	}
+}
+
+// AuthenticateAgain returns the request of an endless response as if it arrived now, with the user or session as it
+// is now. It fails if the credentials are no longer valid.
+func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error) {
+	again := *r
+	again.Start = time.Now()
+	if !r.Auth.Date.IsZero() { // s3:signatureAge limits when a request may begin, not how long it takes
+		again.Auth.Date = r.Auth.Date.Add(again.Start.Sub(r.Start))
+	}
+	return a.confirmCaller(&again)
+}
+
+// confirmCaller returns r with the user or session as it is now, and fails if the credentials have been revoked. As in
+// AWS, a session has to be valid only at the start of a request.
+func (a *Control) confirmCaller(r *request.Request) (*request.Request, error) {
+	again := *r
+	again.Budget = new(authz.Budget)
+	if !a.Secure || r.Caller == nil {
+		return &again, nil
+	}
+	caller, secret, err := a.FindCaller(r, r.Token)
+	if err != nil {
+		return nil, err
+	}
+	if secret != r.Secret {
+		return nil, s3err.AccessDenied.With("The secret of the access key has been replaced.")
+	}
+	again.Caller = caller
+	return &again, nil
+}
