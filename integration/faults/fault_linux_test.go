@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -41,6 +42,25 @@ func (f fault) String() string {
 		return name + "," + unix.ErrnoName(f.errno) + ",for-good"
 	}
 	return name + "," + unix.ErrnoName(f.errno) + ",once"
+}
+
+// parseFault is the inverse of fault.String.
+func parseFault(name string) (f fault, err error) {
+	if words := strings.Split(name+",,", ","); len(words) >= 6 {
+		f.site = site{words[0], strings.ReplaceAll(words[1], ":", "/"), words[2]}
+		f.n, _ = strconv.Atoi(words[3]) // an error shows below
+		f.errno = map[string]unix.Errno{"EIO": unix.EIO, "ENOSPC": unix.ENOSPC, "EROFS": unix.EROFS}[words[4]]
+		f.forGood = words[5] == "for-good"
+	}
+	if f.String() != name {
+		return f, fmt.Errorf("%q is not the name of a fault", name)
+	}
+	return f, nil
+}
+
+// concerns reports whether the injector has to see calls of this kind and effect. Without a fault it counts all calls.
+func (f fault) concerns(call intercept.Call) bool {
+	return f == fault{} || call.Kind == f.call || (f.forGood && call.CanGet(f.errno))
 }
 
 // usage is what a run has seen at a site.

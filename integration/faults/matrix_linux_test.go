@@ -1,15 +1,16 @@
 package faults
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"hash/crc32"
 	"maps"
+	"math"
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -23,7 +24,8 @@ import (
 var (
 	matrixFor = flag.Duration("faults.for", 0, "TestEveryFault begins trials for so long; 0: it is skipped")
 	atOnce    = flag.Int("faults.parallel", 4, "number of trials of TestEveryFault at a time; they mostly wait")
-	skipFirst = flag.Int("faults.from", 0, "TestEveryFault leaves out so many trials at the beginning of each layout")
+	record    = flag.String("faults.record", "", "file of the trials that have passed; TestEveryFault goes on from there")
+	rounds    = flag.Int("faults.rounds", math.MaxInt, "TestEveryFault ends after so many faults of each kind")
 )
 
 // binDir is the directory for the compiled programs.
@@ -68,7 +70,7 @@ func programs(t *testing.T) string {
 }
 
 // TestEveryFault runs the workload of each layout without a fault, to see which calls it makes, and then once for each
-// fault. `make soak` runs it. The name of a subtest repeats one trial.
+// fault. `make soak` runs it.
 func TestEveryFault(t *testing.T) {
 	if *matrixFor == 0 {
 		t.Log("only with -faults.for")
@@ -76,9 +78,9 @@ func TestEveryFault(t *testing.T) {
 	}
 	for _, l := range layouts() {
 		t.Run(l.name, func(t *testing.T) {
-			all := census(t, l)
-			struck, failed := runTrials(t, l, all[min(*skipFirst, len(all)):])
-			t.Logf("%s: %d of %d faults have struck, %d trials have failed", l.name, struck, len(all), failed)
+			p := newPlan(census(t, l), recorded(t, l))
+			runTrials(t, l, p)
+			t.Logf("%s: %s", l.name, p)
 		})
 	}
 }
@@ -91,48 +93,75 @@ func census(t *testing.T, l layout) []fault {
 	return plain.injector.faults()
 }
 
-// runTrials makes a trial for each fault until the time is over, and counts those in which the fault has struck.
-func runTrials(t *testing.T, l layout, all []fault) (struck, failed int) {
+// runTrials makes a trial for each fault of a plan until the time is over.
+func runTrials(t *testing.T, l layout, p *plan) {
 	var running sync.WaitGroup
-	var mu sync.Mutex
-	free, end := make(chan struct{}, *atOnce), time.Now().Add(*matrixFor)
-	for _, f := range all {
-		if free <- struct{}{}; time.Now().After(end) {
-			break
-		}
+	end := time.Now().Add(*matrixFor)
+	for range *atOnce {
 		running.Go(func() {
-			defer func() { <-free }()
-			t.Run(f.String(), func(t *testing.T) {
-				var tr *trial
-				t.Cleanup(func() {
-					mu.Lock()
-					defer mu.Unlock()
-					if t.Failed() {
-						failed++
-					}
-					if tr != nil && tr.hasStruck() {
-						struck++
+			for time.Now().Before(end) {
+				f, ok := p.next(*rounds)
+				if !ok {
+					return
+				}
+				struck := false
+				passed := t.Run(f.String(), func(t *testing.T) {
+					tr := newTrial(t, l, f)
+					defer func() { struck = tr.hasStruck() }()
+					if !tr.run() {
+						t.Log("the fault did not strike")
 					}
 				})
-				if tr = newTrial(t, l, f); !tr.run() {
-					t.Log("the fault did not strike")
+				if p.finish(f, struck); struck && passed {
+					addToRecord(t, l, f)
 				}
-			})
+			}
 		})
 	}
 	running.Wait()
-	return struck, failed
 }
 
-// faults returns the faults for the calls that were seen. At each site, the first four calls fail, and of the later ones
-// the 8th, the 16th and so on. The order is such that a run which ends early has tried as many kinds as possible.
+// recorded returns the faults of a layout in the file of -faults.record.
+func recorded(t *testing.T, l layout) (passed []fault) {
+	content, err := os.ReadFile(*record)
+	if err != nil && !os.IsNotExist(err) {
+		t.Fatal(err)
+	}
+	for _, line := range strings.Fields(string(content)) {
+		if name, ok := strings.CutPrefix(line, l.name+"/"); ok {
+			f, err := parseFault(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			passed = append(passed, f)
+		}
+	}
+	return passed
+}
+
+func addToRecord(t *testing.T, l layout, f fault) {
+	if *record == "" {
+		return
+	}
+	file, err := os.OpenFile(*record, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	if err == nil {
+		_, err = fmt.Fprintf(file, "%s/%s\n", l.name, f)
+		err = errors.Join(err, file.Close())
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// faults returns the faults for the calls that were seen. At each site, the first four calls fail, and of the later
+// ones the 8th, the 16th and so on.
 func (in *injector) faults() (all []fault) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for at, used := range in.seen {
 		for n := range slices.Max(slices.Collect(maps.Values(used.calls))) + 1 {
 			switch {
-			case n == 0 || at.step == "end":
+			case n == 0 || at.step == unharmed:
 			case at.call == flip:
 				all = append(all, fault{site: at, n: n})
 			case n <= 4 || n&(n-1) == 0:
@@ -144,19 +173,5 @@ func (in *injector) faults() (all []fault) {
 			}
 		}
 	}
-	return inRounds(all)
-}
-
-// inRounds shuffles faults, always in the same way. Each round then has one fault for each kind of call and file.
-func inRounds(all []fault) []fault {
-	hash := func(f fault) uint32 { return crc32.ChecksumIEEE([]byte(f.String())) }
-	slices.SortFunc(all, func(a, b fault) int { return cmp.Compare(hash(a), hash(b)) })
-	round, rounds := map[fault]int{}, map[site]int{}
-	for _, f := range all {
-		kind := site{file: f.file, call: f.call}
-		round[f] = rounds[kind]
-		rounds[kind]++
-	}
-	slices.SortStableFunc(all, func(a, b fault) int { return cmp.Compare(round[a], round[b]) })
 	return all
 }

@@ -1,45 +1,54 @@
 package faults
 
 import (
+	"flag"
+	"slices"
+	"strings"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-// sample returns the faults that CI tries, by layout. Each strikes in every run, and none makes the store wait for a
-// minute.
-func sample() map[string][]fault {
-	return map[string][]fault{
-		"one-disk": {
-			{site{"churn", "om/table/N.sst", "truncate"}, 2, unix.ENOSPC, false},
-			{site{"crash", "datanode-N/scrub", "read"}, 1, unix.EIO, true},
-			{site{"fill", "datanode-N/containers/N.log", flip}, 4, 0, false},
-		},
-		"six-disks": {
-			{site{"churn", "tables/table/N.sst", "truncate"}, 2, unix.ENOSPC, false},
-		},
-		"three-oms": {
-			{site{"churn", "log/N-N.wal", "sync"}, 8, unix.EIO, false},
-		},
+var named = flag.String("faults.named", "", "TestSomeFaults runs these trials, separated by spaces, instead of its own")
+
+// sample returns the trials that CI runs, each with the steps that it needs. Each fault is in a call without which its
+// step cannot end, so it strikes in every run. None makes the store wait for a minute.
+func sample() map[string]string {
+	return map[string]string{
+		"one-disk/churn,om:table:MANIFEST,sync,1,EIO,once":          "create churn crash",
+		"one-disk/fill,datanode-N:containers:N.log,flip,4":          "create fill restart",
+		"six-disks/churn,tables:table:N.sst,truncate,2,ENOSPC,once": "create fill churn crash",
+		"three-oms/churn,log:N-N.wal,sync,8,EIO,once":               "create lead churn",
 	}
 }
 
-// TestSomeFaults is the part of TestEveryFault that CI runs.
+// TestSomeFaults is the part of TestEveryFault that CI runs. With -faults.named, it repeats trials of TestEveryFault.
 func TestSomeFaults(t *testing.T) {
 	testenv.Slow(t)
-	for _, l := range layouts() {
-		if l.name == "six-disks" { // the rebuild of a disk takes long, and TestSeveralDisks has one
-			l.steps = l.steps[:len(l.steps)-1]
-		}
-		for _, f := range sample()[l.name] {
-			t.Run(l.name+","+f.String(), func(t *testing.T) {
-				t.Parallel()
-				if !newTrial(t, l, f).run() {
-					t.Error("the fault did not strike")
-				}
-			})
+	for _, name := range strings.Fields(*named) {
+		tryNamed(t, name, nil)
+	}
+	for name, steps := range sample() {
+		if *named == "" {
+			tryNamed(t, name, strings.Fields(steps))
 		}
 	}
+}
+
+// tryNamed runs the trial with a name such as "one-disk/fill,format,flip,4", with these steps, or else with all.
+func tryNamed(t *testing.T, name string, steps []string) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		layoutName, faultName, _ := strings.Cut(name, "/")
+		f, err := parseFault(faultName)
+		i := slices.IndexFunc(layouts(), func(l layout) bool { return l.name == layoutName })
+		if err != nil || i < 0 {
+			t.Fatalf("there is no such trial: %v", err)
+		}
+		l := layouts()[i]
+		l.steps = slices.DeleteFunc(l.steps, func(s step) bool { return steps != nil && !slices.Contains(steps, s.name) })
+		if !newTrial(t, l, f).run() {
+			t.Error("the fault did not strike")
+		}
+	})
 }

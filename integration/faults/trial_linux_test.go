@@ -2,6 +2,7 @@ package faults
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -21,6 +22,9 @@ import (
 // healedWithin is how long a store may refuse a request, or have a problem in its status. A disk that has failed is
 // tried again after a minute.
 const healedWithin = 150 * time.Second
+
+// unharmed names the parts of a trial in which no fault begins.
+const unharmed = "unharmed"
 
 // trial is one run of a workload with one fault.
 type trial struct {
@@ -44,7 +48,7 @@ func newTrial(t *testing.T, l layout, f fault) *trial {
 	t.Cleanup(func() { tr.must(supervisor.Close()) })
 	tr.cluster, err = l.cluster(integration.Options{Bin: tr.bin, Dir: t.TempDir(), Conf: settings()}, root)
 	tr.must(err)
-	tr.cluster.OM.RunThrough(supervisor.Command()...)
+	tr.cluster.OM.RunThrough(supervisor.Command(f.concerns)...)
 	tr.client = newClient(tr.cluster.Endpoint, !l.redundant)
 	t.Cleanup(func() {
 		tr.cluster.Kill()
@@ -79,11 +83,12 @@ func (t *trial) run() bool {
 			return false
 		}
 	}
-	t.injector.begin("end")
+	t.injector.begin(unharmed)
 	if _, broken := t.injector.state(); broken != "" {
 		t.whileStopped(t.injector.repair)
 		t.awaitHealth()
 	}
+	t.checkStore()
 	t.readAll()
 	return true
 }
@@ -186,23 +191,67 @@ func (t *trial) awaitHealth() {
 		if _, broken := t.injector.state(); err == nil || broken != "" {
 			return
 		} else if time.Since(began) > healedWithin {
-			t.must(fmt.Errorf("the store does not heal: %w", err))
+			containers, _ := t.admin("container", "report") // only as a hint
+			t.must(fmt.Errorf("the store does not heal: %w\n%s", err, containers))
 		}
 	}
 }
 
-// problems returns the problems in the status, like `ozone admin status --check`, which takes longer to start.
-func (t *trial) problems() error {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+// submit sends a request to om, like `ozone admin`, which takes longer to start.
+func (t *trial) submit(request *ompb.Request, within time.Duration) (*ompb.Response, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
 	oms, err := omclient.New(t.cluster.OMAddresses, omclient.Options{})
 	t.must(err)
 	defer oms.Close()
-	response, err := oms.Submit(ctx, ompb.New(&ompb.GetStatus{}))
+	return oms.Submit(ctx, request)
+}
+
+// problems returns the problems that `ozone admin status` shows.
+func (t *trial) problems() error {
+	response, err := t.submit(ompb.New(&ompb.GetStatus{}), 5*time.Second)
 	for _, p := range response.GetStatus().GetProblems() {
 		err = errors.Join(err, fmt.Errorf("%s: %s %q", p.GetTitle(), p.GetMeaning(), p.GetItems()))
 	}
 	return err
+}
+
+// checkStore repeats `ozone admin check --read-data` until it passes: the check may be the first to read a flipped bit,
+// which is repaired afterwards. A store on one disk has nothing from which to repair a flipped bit.
+func (t *trial) checkStore() {
+	if !t.layout.redundant && t.injector.fault.call == flip {
+		return
+	}
+	for began := time.Now(); ; pause(began) {
+		t.supervise()
+		err := t.findings()
+		if err == nil {
+			return
+		} else if time.Since(began) > healedWithin {
+			t.must(fmt.Errorf("the check does not pass: %w", err))
+		}
+	}
+}
+
+// findings runs one check. The trial fails at once if the store contradicts itself, also if the check can mend that.
+func (t *trial) findings() error {
+	request, report := &ompb.CheckStore{Id: rand.Text(), ReadData: true}, &ompb.CheckReport{}
+	for report.GetFinishedNs() == 0 {
+		response, err := t.submit(ompb.New(request), 15*time.Second)
+		if err != nil {
+			return err
+		}
+		report = response.GetCheck()
+	}
+	for _, f := range report.Findings {
+		if f.Severity != ompb.Finding_NOTE && f.Severity != ompb.Finding_WARNING {
+			t.must(fmt.Errorf("the check finds: %v", f))
+		}
+	}
+	if !report.Passed {
+		return fmt.Errorf("%v", report.Findings)
+	}
+	return nil
 }
 
 // admin runs a command of `ozone admin`.

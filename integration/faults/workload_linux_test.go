@@ -45,7 +45,8 @@ func layouts() []layout {
 		{name: "six-disks", cluster: oneMachine("disk{1...6}"), victims: "disk?", redundant: true,
 			steps: []step{create, fill, churn, crash, restart, {"rebuild", (*trial).swapDisk}}},
 		{name: "three-oms", cluster: threeOMs, victims: "om1", redundant: true, supervised: true,
-			steps: []step{create, {"lead", (*trial).lead}, churn, crash, restart, {"rebuild", (*trial).wipeOM}}},
+			steps: []step{create, {"lead", (*trial).lead}, churn, crash, restart, {"rebuild", (*trial).wipeOM},
+				{"send", (*trial).sendSnapshot}}},
 	}
 }
 
@@ -88,11 +89,15 @@ func (t *trial) fill() { t.change(12) }
 
 // lead fills the store while the om with the fault leads, if that om is able to.
 func (t *trial) lead() {
-	if struck, _ := t.injector.state(); struck == "" {
-		t.awaitHealth()
-		_, _ = t.admin("om", "transfer", "-n", t.cluster.OM.Name) // the fault may prevent it
+	if !t.hasStruck() {
+		t.takeLeadership()
 	}
 	t.fill()
+}
+
+func (t *trial) takeLeadership() {
+	t.awaitHealth()
+	_, _ = t.admin("om", "transfer", "-n", t.cluster.OM.Name) // the fault may prevent it
 }
 
 // churn writes so much metadata that om compacts its tables, and that its journal gets a base or its log is shortened.
@@ -135,4 +140,20 @@ func (t *trial) swapDisk() {
 func (t *trial) wipeOM() {
 	t.whileStopped(func() { t.must(os.RemoveAll(filepath.Join(t.injector.root, t.cluster.OM.Name))) })
 	t.change(3)
+}
+
+// sendSnapshot lets another om fall so far behind that the om with the fault sends it a raft snapshot. The step is left
+// out after a fault, because two of the three oms could be down.
+func (t *trial) sendSnapshot() {
+	if t.hasStruck() {
+		return
+	}
+	step := t.injector.step
+	t.injector.begin(unharmed)
+	t.takeLeadership()
+	t.must(t.cluster.OMs[1].Stop())
+	t.churn()
+	t.injector.begin(step)
+	t.must(t.cluster.OMs[1].Start())
+	t.awaitHealth()
 }

@@ -73,6 +73,11 @@ func systemCalls() map[int32]systemCall {
 	}
 }
 
+// opens returns the other kinds of calls for which "open" stands, depending on its flags.
+func opens() []Call {
+	return []Call{{Kind: "create", Effect: Allocates}, {Kind: "open-to-write", Effect: Changes}}
+}
+
 // notification is the kernel's struct seccomp_notif.
 type notification struct {
 	id     uint64

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -15,14 +17,14 @@ const launchFlag = "-intercept.launch"
 // Launch must be called first in TestMain. In a process that was started by Supervisor.Command, it hands the system
 // calls to the supervisor and becomes the program. In any other process it does nothing.
 func Launch() {
-	if len(os.Args) > 3 && os.Args[1] == launchFlag {
-		fmt.Fprintln(os.Stderr, "intercept:", launch(os.Args[2], os.Args[3:]))
+	if len(os.Args) > 4 && os.Args[1] == launchFlag {
+		fmt.Fprintln(os.Stderr, "intercept:", launch(os.Args[2], strings.Fields(os.Args[3]), os.Args[4:]))
 		os.Exit(1)
 	}
 }
 
 // launch returns only if it has failed. The filter belongs to this thread, and the program and its children inherit it.
-func launch(socket string, program []string) error {
+func launch(socket string, kinds, program []string) error {
 	runtime.LockOSThread()
 	conn, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -34,7 +36,7 @@ func launch(socket string, program []string) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}
-	code := filter()
+	code := filter(kinds)
 	listener, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
 		unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV,
 		uintptr(unsafe.Pointer(&unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]})))
@@ -48,9 +50,10 @@ func launch(socket string, program []string) error {
 	return unix.Exec(program[0], program, os.Environ())
 }
 
-// filter returns the program that selects the system calls. It lets two kinds pass that Go's runtime may make before
-// the supervisor has the listener: mappings without a file, and the writes of eight bytes that wake its poller.
-func filter() []unix.SockFilter {
+// filter returns the program that selects the system calls of these kinds. It lets calls pass that Go's runtime may
+// make before the supervisor has the listener: mappings without a file, and the writes of eight bytes that wake its
+// poller.
+func filter(kinds []string) []unix.SockFilter {
 	const number, thirdArgument, fourthArgument = 0, 32, 40 // offsets in struct seccomp_data
 	load := func(offset uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
@@ -67,8 +70,10 @@ func filter() []unix.SockFilter {
 		load(thirdArgument), skipUnless(unix.BPF_JEQ, 8, 1), allow,
 		load(number),
 	}
-	for call := range systemCalls() {
-		code = append(code, skipUnless(unix.BPF_JEQ, uint32(call), 1), notify)
+	for number, call := range systemCalls() {
+		if slices.Contains(kinds, call.kind) {
+			code = append(code, skipUnless(unix.BPF_JEQ, uint32(number), 1), notify)
+		}
 	}
 	return append(code, allow)
 }

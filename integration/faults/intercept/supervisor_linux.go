@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"unsafe"
 
@@ -39,9 +41,19 @@ func Start(judge Judge) (s *Supervisor, err error) {
 	return s, nil
 }
 
-// Command returns the words that must precede a program and its arguments. They run the test program, see Launch.
-func (s *Supervisor) Command() []string {
-	return []string{"/proc/self/exe", launchFlag, s.socket.Addr().String()}
+// Command returns the words that must precede a program and its arguments. They run the test program, see Launch. The
+// Judge sees at least the calls whose kind and effect are wanted. Each kind that is left out makes the program faster.
+func (s *Supervisor) Command(wanted func(Call) bool) []string {
+	var kinds []string
+	for _, call := range systemCalls() {
+		if wanted(Call{Kind: call.kind, Effect: call.effect}) {
+			kinds = append(kinds, call.kind)
+		}
+	}
+	if slices.ContainsFunc(opens(), wanted) {
+		kinds = append(kinds, "open")
+	}
+	return []string{"/proc/self/exe", launchFlag, s.socket.Addr().String(), strings.Join(kinds, " ")}
 }
 
 // Close returns the errors that the Supervisor has had. In programs that still run, all calls on files fail afterwards.
