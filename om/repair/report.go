@@ -22,7 +22,7 @@ const maxSamples = 100
 type tally struct {
 	*ompb.ReplicationReport
 	members   map[string]int  // containers on each node
-	needed    map[string]int  // those of them that are not empty
+	needed    map[string]int  // those of them that objects may need
 	unhealthy int             // damaged replicas and shards on living datanodes
 	dead      map[string]bool // by datanode
 }
@@ -49,6 +49,7 @@ type share struct {
 	health    evaluation.Health
 	nodes     []string
 	unhealthy int
+	needed    bool // objects may need it
 	follows   bool // the wishes of its buckets
 	stored
 }
@@ -62,7 +63,7 @@ func (t *tally) count(sh *share, n int) {
 		t.ByHealth[string(sh.health)] += uint64(n)
 	}
 	for _, id := range sh.nodes {
-		if t.members[id] += n; sh.health != evaluation.Empty {
+		if t.members[id] += n; sh.needed {
 			t.needed[id] += n
 		}
 	}
@@ -81,6 +82,8 @@ func (t *tally) merge(from *tally) {
 func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
 	sh := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme, stored: t.addStored(s, c, v),
 		nodes: make([]string, 0, len(c.Info.Nodes))}
+	// Repairs leave out freed blocks, so a container with no others lacks members until datanodes have deleted them.
+	sh.needed = v.Health != evaluation.Empty && (c.Listed || v.Health != evaluation.UnderReplicated)
 	for i, id := range c.Info.Nodes {
 		if v.Health != evaluation.Empty || i >= len(c.Shards) || !c.Shards[i].MayLeave() {
 			sh.nodes = append(sh.nodes, s.datanode(id).ID) // all shares use the same bytes
@@ -150,7 +153,7 @@ func (m *Manager) LongestShortage() (longest time.Duration) {
 	return longest
 }
 
-// Replaced reports whether a datanode was dead in the last round, and only containers without a block counted on it.
+// Replaced reports whether a datanode was dead in the last round, and no container with objects counted on it.
 func (m *Manager) Replaced(node string) bool {
 	last := m.last.Load()
 	return last.GetLeaderReady() && last.dead[node] && last.needed[node] == 0

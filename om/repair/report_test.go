@@ -2,6 +2,7 @@ package repair
 
 import (
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
@@ -18,6 +19,23 @@ func TestContainersThatNoObjectNeeds(t *testing.T) {
 	}
 	if n := report.ByHealth[string(evaluation.UnderReplicated)]; n != 3 || report.Unlisted != 1 {
 		t.Errorf("%d containers with too few replicas, and no object needs %d of them", n, report.Unlisted)
+	}
+}
+
+// TestReplacedWhileFreedBlocksWait: the blocks of an encoded container are freed, and datanodes keep them for the grace
+// period. No rebuild copies them, so the lost shard stays lost. That must not look like a rebuild that goes on.
+func TestReplacedWhileFreedBlocksWait(t *testing.T) {
+	c := encoded(t, "abcdef", rs42, 1)
+	lost := c.member(1, 0)
+	lost.power(false)
+	c.until("a dead datanode", func() bool { return c.repl.last.Load().dead[lost.node.Id] })
+	if c.repl.Replaced(lost.node.Id) {
+		t.Fatal("the datanode counts as replaced, although objects lack its shard")
+	}
+	c.listed[1] = 0
+	c.pass(time.Minute)
+	if r := c.report(); r.Unlisted != 1 || !c.repl.Replaced(lost.node.Id) {
+		t.Errorf("no object needs the datanode, but it does not count as replaced: %v", r)
 	}
 }
 
