@@ -26,6 +26,12 @@ import (
 // asOM is the variable that makes the test program an om.
 const asOM = "MINI_OZONE_TEST_AS_OM"
 
+func omCommand() *exec.Cmd {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = []string{asOM + "=true"}
+	return cmd
+}
+
 // machine is a store on several disks, with the objects that it has acknowledged. Disks are counted from 1.
 type machine struct {
 	*Cluster
@@ -40,11 +46,7 @@ func newMachine(t *testing.T, disks int, edit func(*Options)) *machine {
 	for i := range disks {
 		m.o.DataDirs = append(m.o.DataDirs, fmt.Sprintf("%s/disk%d", root, i+1))
 	}
-	m.o.OM = func() *exec.Cmd {
-		cmd := exec.Command(os.Args[0])
-		cmd.Env = []string{asOM + "=true"}
-		return cmd
-	}
+	m.o.OM = omCommand
 	m.o.Conf = conf.Default()
 	for key, value := range map[string]string{"hdds.heartbeat.interval": "200ms", "mini.om.replication.settle": "0s",
 		"hdds.scm.replication.thread.interval": "500ms", "ozone.scm.stale.node.interval": "5s",

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/conf"
@@ -87,4 +89,26 @@ func TestEncryptionKeyIsMissing(t *testing.T) {
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
+}
+
+// TestKeysOfAnotherDisk: the key files of the first disk become unreadable after the start has examined the disks.
+func TestKeysOfAnotherDisk(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	o := Options{Conf: set(t, map[string]string{"ozone.security.enabled": "true"})}
+	for _, disk := range []string{"a", "b", "c"} {
+		o.DataDirs = append(o.DataDirs, filepath.Join(root, disk))
+	}
+	harm := sync.OnceFunc(func() {
+		for _, name := range []string{disks.SSEKey, disks.AdminKey} {
+			if err := os.Remove(filepath.Join(o.DataDirs[0], name)); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	o.OM = func() *exec.Cmd {
+		harm()
+		return omCommand()
+	}
+	start(t, o)
 }

@@ -37,6 +37,7 @@ type client struct {
 	endpoint string
 	http     *http.Client
 	anyError bool // it accepts every status of 5xx, and not only 503
+	signs    bool
 
 	acknowledged map[string]string   // by path
 	uncertain    map[string][]string // the values of writes that were refused, and may take effect at any time
@@ -55,6 +56,11 @@ func (c *client) send(method, path, body string, header http.Header, expected ..
 		return 0, "", err
 	}
 	maps.Copy(req.Header, header)
+	if c.signs {
+		if err := sign(req); err != nil {
+			return 0, "", err
+		}
+	}
 	var answer bytes.Buffer
 	resp, err := c.http.Do(req)
 	if err == nil {

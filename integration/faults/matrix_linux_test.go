@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -90,7 +91,8 @@ func census(t *testing.T, l layout) []fault {
 	plain := newTrial(t, l, fault{})
 	plain.run()
 	plain.cluster.Kill()
-	return plain.injector.faults()
+	files := regexp.MustCompile(l.files)
+	return slices.DeleteFunc(plain.injector.faults(), func(f fault) bool { return !files.MatchString(f.file) })
 }
 
 // runTrials makes a trial for each fault of a plan until the time is over.

@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -34,8 +35,9 @@ type trial struct {
 	cluster  *integration.Cluster
 	injector *injector
 	client   *client
-	changes  int  // made so far
-	givenUp  bool // a flip has destroyed the only copy of something, so the store may refuse requests for good
+	adminKey []byte // nil in open mode
+	changes  int    // made so far
+	givenUp  bool   // a flip has destroyed the only copy of something, so the store may refuse requests for good
 }
 
 // newTrial prepares the store of a trial, and removes it at the end of the test.
@@ -201,7 +203,7 @@ func (t *trial) awaitHealth() {
 func (t *trial) submit(request *ompb.Request, within time.Duration) (*ompb.Response, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	oms, err := omclient.New(t.cluster.OMAddresses, omclient.Options{})
+	oms, err := omclient.New(t.cluster.OMAddresses, omclient.Options{RPC: rpc.ClientOptions{Key: t.adminKey}})
 	t.must(err)
 	defer oms.Close()
 	return oms.Submit(ctx, request)

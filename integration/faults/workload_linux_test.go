@@ -15,6 +15,7 @@ type layout struct {
 	name       string
 	cluster    func(o integration.Options, root string) (*integration.Cluster, error)
 	victims    string // a pattern for the names of the folders of that process
+	files      string // a regular expression for the kinds of files that get faults; "": all
 	redundant  bool   // it must go on in spite of the fault
 	supervised bool   // the process may end because of the fault, and is then started again
 	steps      []step
@@ -39,11 +40,17 @@ func layouts() []layout {
 		o.Conf["ozone.s3g.sse.keys"] = "key:" + strings.Repeat("A", 43) + "="
 		return integration.NewCluster(o)
 	}
+	secure := func(o integration.Options, root string) (*integration.Cluster, error) {
+		o.Conf["ozone.security.enabled"] = "true"
+		return oneMachine("disk{1...6}")(o, root)
+	}
 	return []layout{
 		{name: "one-disk", cluster: oneMachine("disk"), victims: "disk", supervised: true,
 			steps: []step{create, fill, churn, crash, restart}},
 		{name: "six-disks", cluster: oneMachine("disk{1...6}"), victims: "disk?", redundant: true,
 			steps: []step{create, fill, churn, crash, restart, {"rebuild", (*trial).swapDisk}}},
+		{name: "secure", cluster: secure, victims: "disk?", files: `(admin|secret)\.key|^om$`, redundant: true,
+			steps: []step{{"create", (*trial).createSecure}, crash, restart, {"rebuild", (*trial).swapDisk}}},
 		{name: "three-oms", cluster: threeOMs, victims: "om1", redundant: true, supervised: true,
 			steps: []step{create, {"lead", (*trial).lead}, churn, crash, restart, {"rebuild", (*trial).wipeOM},
 				{"send", (*trial).sendSnapshot}}},
