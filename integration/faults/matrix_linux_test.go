@@ -27,6 +27,8 @@ var (
 	atOnce    = flag.Int("faults.parallel", 4, "number of trials of TestEveryFault at a time; they mostly wait")
 	record    = flag.String("faults.record", "", "file of the trials that have passed; TestEveryFault goes on from there")
 	rounds    = flag.Int("faults.rounds", math.MaxInt, "TestEveryFault ends after so many faults of each kind")
+	part      = flag.Uint("faults.part", 0, "the part of the faults that TestEveryFault tries, from 0")
+	parts     = flag.Uint("faults.of", 1, "number of parts")
 )
 
 // binDir is the directory for the compiled programs.
@@ -80,19 +82,22 @@ func TestEveryFault(t *testing.T) {
 	for _, l := range layouts() {
 		t.Run(l.name, func(t *testing.T) {
 			p := newPlan(census(t, l), recorded(t, l))
+			t.Logf("%s has %d faults of %d kinds", l.name, p.faults, len(p.kinds))
 			runTrials(t, l, p)
 			t.Logf("%s: %s", l.name, p)
 		})
 	}
 }
 
-// census runs the workload without a fault, and returns all faults that it offers.
+// census runs the workload without a fault, and returns the faults that it offers for -faults.part.
 func census(t *testing.T, l layout) []fault {
 	plain := newTrial(t, l, fault{})
 	plain.run()
 	plain.cluster.Kill()
 	files := regexp.MustCompile(l.files)
-	return slices.DeleteFunc(plain.injector.faults(), func(f fault) bool { return !files.MatchString(f.file) })
+	return slices.DeleteFunc(plain.injector.faults(), func(f fault) bool {
+		return !files.MatchString(f.file) || uint(f.hash())%*parts != *part
+	})
 }
 
 // runTrials makes a trial for each fault of a plan until the time is over.

@@ -63,7 +63,7 @@ func settings() map[string]string {
 		"mini.om.table.memtable.size":          "1MB",
 		"ozone.om.ratis.segment.size":          "1MB",
 		"ozone.om.ratis.log.purge.gap":         "16",
-		"mini.om.marker.period":                "200ms",
+		"mini.om.marker.period":                "1s",
 		"mini.datanode.om.backup.interval":     "2s",
 		"hdds.heartbeat.interval":              "1s",
 		"ozone.scm.stale.node.interval":        "3s",
@@ -108,7 +108,11 @@ func (t *trial) takeLeadership() {
 }
 
 // churn writes so much metadata that om compacts its tables, and that its journal gets a base or its log is shortened.
+// A fault in a datanode's file in another step has no need for that.
 func (t *trial) churn() {
+	if f := t.injector.fault; strings.HasPrefix(f.file, "datanode-") && f.step != t.injector.step {
+		return
+	}
 	for i := range 100 {
 		cors := corsWith(fmt.Sprintf("http://%d.%s", i, strings.Repeat("x", 63_000)))
 		t.insist(func() error { return t.client.write(corsPath, cors) })

@@ -37,13 +37,7 @@ func trials() []trial {
 	chaos := func(test string, flags ...string) []string {
 		return append([]string{"-run", "^" + test + "$", "./integration/chaos"}, flags...)
 	}
-	faults := func(layout string) trial {
-		return trial{name: layout, what: "every single fault of a file, " + layout, want: "0 wrong answers, all heal",
-			args: []string{"-run", "^TestEveryFault$/" + layout, "./integration/faults", "-faults.for=5h",
-				"-faults.parallel=12"},
-			say: `faults have struck|--- FAIL`}
-	}
-	return []trial{
+	return append([]trial{
 		{name: "failpoints", what: "each failpoint once", want: "all come to, 0 lost", args: chaos("TestEveryFailpoint"),
 			say: `processes killed|violations`},
 		{name: "stalls", what: "datanode killed or frozen: longest read / write", want: "1 s / 2 s",
@@ -88,8 +82,19 @@ func trials() []trial {
 			args: []string{"-run", "^TestTargetIsGoneForLong$", "./integration/sim", "-sim.outage=24h"}, say: `--- FAIL`},
 		{name: "sim", what: "a simulated week of all faults", want: "0 violations",
 			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=504"}, say: `--- FAIL`},
-		faults("one-disk"), faults("six-disks"), faults("three-oms"),
+	}, slices.Concat(faults("secure", 1), faults("one-disk", 1), faults("three-oms", 2), faults("six-disks", 4))...)
+}
+
+// faults returns all single faults of a layout, in parts of which each fits in a job of the nightly workflow.
+func faults(layout string, parts int) (all []trial) {
+	for part := range parts {
+		all = append(all, trial{name: fmt.Sprintf("%s-%d", layout, part+1),
+			what: "every single fault of a file, " + layout, want: "0 wrong answers, all heal",
+			args: []string{"-run", "^TestEveryFault$/" + layout, "./integration/faults", "-faults.for=24h",
+				"-faults.parallel=12", fmt.Sprint("-faults.part=", part), fmt.Sprint("-faults.of=", parts)},
+			say: `faults have struck|--- FAIL`})
 	}
+	return all
 }
 
 // result is the result of a trial.
