@@ -90,16 +90,17 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	if err := s.guard.allow(ctx, req.GetToken(), use); err != nil {
 		return nil, err
 	}
-	var damage string
+	var damage, mended string
 	if req.GetInspect() != dnpb.ListBlocksRequest_NONE {
 		var err error
-		if damage, err = s.set.Inspect(ctx, logOf(req), req.Inspect == dnpb.ListBlocksRequest_RECORDS); err != nil {
+		damage, mended, err = s.set.Inspect(ctx, logOf(req), req.Inspect == dnpb.ListBlocksRequest_RECORDS)
+		if err != nil {
 			return nil, err
 		}
 	}
 	resp, err := s.set.List(req)
 	if err == nil {
-		resp.Damage = damage
+		resp.Damage, resp.Mended = damage, mended
 	}
 	return resp, err
 }

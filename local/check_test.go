@@ -17,9 +17,12 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -85,6 +88,12 @@ func flipBit(path string, offset int64) error {
 	return errors.Join(errRead, errWrite, f.Close())
 }
 
+// replaceByCopy leaves the datanode with an open file that the next start would not find.
+func replaceByCopy(path string, _ int64) error {
+	content, err := os.ReadFile(path)
+	return errors.Join(err, os.Remove(path), os.WriteFile(path, content, 0o600))
+}
+
 // Each kind of damage is done to a running store. The check names the object, and has the damage repaired.
 func TestCheckFindsDamagedFiles(t *testing.T) {
 	for name, damage := range map[string]struct {
@@ -95,6 +104,7 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 		"record header": {func(path string, payload int64) error { return flipBit(path, payload-12) }, true},
 		"file header":   {func(path string, _ int64) error { return flipBit(path, 20) }, false},
 		"truncated":     {os.Truncate, false},
+		"replaced":      {replaceByCopy, false},
 		"deleted":       {func(path string, _ int64) error { return os.Remove(path) }, false},
 	} {
 		for _, scheme := range []string{"none", "rs-2-1-1024k"} {
@@ -193,6 +203,40 @@ func TestCheckOnSeveralDisks(t *testing.T) {
 		}
 	}
 	wantFinding(t, runCheck(t, m.Cluster, client.CheckOptions{ReadData: true}), check.KindDamagedCopy, "0")
+
+	tails, _ := filepath.Glob(filepath.Join(filepath.Dir(m.disk(1)), "*", "journal", "log-*"))
+	label, key := filepath.Join(m.disk(2), "label"), filepath.Join(m.disk(3), disks.SSEKey)
+	m.must(flipBit(tails[0], 30), flipBit(label, 64<<10+30), flipBit(key, 10))
+	for _, want := range [][]string{{key, label, tails[0]}, {key}} { // the check does not touch keys
+		var got []string
+		for _, f := range runCheck(t, m.Cluster, client.CheckOptions{ReadData: true}).Findings {
+			if f.Kind == check.KindDamagedFile {
+				got = append(got, f.Text)
+			}
+		}
+		if !slices.EqualFunc(got, want, strings.Contains) {
+			t.Errorf("the check finds %q, want %q", got, want)
+		}
+	}
+}
+
+func TestCheckFindsAnUnknownContainer(t *testing.T) {
+	t.Parallel()
+	c := start(t, Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{"hdds.heartbeat.interval": "100ms"})})
+	id, body := &commonpb.BlockID{Container: 999, Local: 1}, []byte("unknown")
+	sum, node := crc32c.Sum(body), c.nodes.all()[0]
+	req := &dnpb.WriteRequest{Block: id, Crc32C: sum, Commit: true, BlockLength: uint64(len(body)), BlockCrc32C: sum}
+	if err := node.Write(t.Context(), req, body); err != nil {
+		t.Fatal(err)
+	}
+	var r *ompb.CheckReport
+	eventually(t, "the check fails", func() bool { r = runCheck(t, c, client.CheckOptions{}); return !r.Passed })
+	if len(r.Findings) != 1 || r.Findings[0].Kind != check.KindUnknownContainer || !r.DeletionsStopped {
+		t.Errorf("the check finds %v", r)
+	}
+	if _, _, err := node.Read(t.Context(), &dnpb.ReadRequest{Block: id, Length: 1}, nil); err != nil {
+		t.Error(err)
+	}
 }
 
 // Clients write, overwrite and delete, while om closes, fences, converts and empties small containers.

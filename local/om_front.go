@@ -57,12 +57,6 @@ func (s *diskStore) Submit(ctx context.Context, req *ompb.Request) (*ompb.Respon
 		return s.status(ctx, req)
 	case *ompb.Request_ChangeDisks:
 		return &ompb.Response{}, s.changeDisks(ctx, op.ChangeDisks)
-	case *ompb.Request_CheckStore:
-		resp, err := s.om.Submit(ctx, req)
-		if op.CheckStore.ReadData && resp.GetCheck().GetFinishedNs() != 0 {
-			s.set.ScrubSoon()
-		}
-		return resp, err
 	case *ompb.Request_GetBackup: // it can take much longer than an attempt of the client may
 		return s.om.client.OMs()[0].Submit(ctx, req)
 	case *ompb.Request_GetGroup: // clients ask this first

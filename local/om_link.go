@@ -19,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // The om of a store on several disks reaches its journal through the server, over two inherited sockets: one for new
@@ -44,6 +45,7 @@ type reply struct {
 	BaseDue    bool
 	Data       []byte
 	Records    [][]byte
+	Damage     []*ompb.Finding
 	Error      string
 }
 
@@ -86,6 +88,8 @@ func serveJournal(conn net.Conn, j raftnode.Journal, ready func(rpc, pages strin
 			r.Data, err = j.BasePart(c.Previous, c.N)
 		case "AddBasePart":
 			err = j.AddBasePart(c.Index, c.N, c.Data, c.Last)
+		case "Scrub":
+			r.Damage, err = j.Scrub()
 		case "Ready":
 			err = ready(c.Addresses[0], c.Addresses[1])
 		default:
@@ -147,6 +151,11 @@ func (j linkedJournal) BasePart(previous bool, n int) ([]byte, error) {
 func (j linkedJournal) AddBasePart(index uint64, n int, part []byte, last bool) error {
 	_, err := j.base.do(call{Method: "AddBasePart", Index: index, N: n, Data: part, Last: last})
 	return err
+}
+
+func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
+	r, err := j.base.do(call{Method: "Scrub"})
+	return r.Damage, err
 }
 
 // RunOM is the process of Options.OM, and returns its exit code. It ends with its standard input and not on a signal,

@@ -40,11 +40,6 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			Every: s.cfg.Blocks.DeleteInterval, Due: s.deletionIsUrgent, Oldest: s.oldestFreed,
 		},
 		{
-			// A batch for each tick, and not one after the other, leaves the processor to requests.
-			Name: "compare references", Lane: missing, Every: 24 * time.Hour, Due: s.isComparingReferences,
-			Batch: s.inTerm(func(_ context.Context, t *leaderState) error { return t.blocks.CompareReferences() }),
-		},
-		{
 			Name: "check the store", Lane: "check", Batch: s.inTerm(s.checkStore), Long: true,
 			Every: min(time.Minute, cmp.Or(s.cfg.CheckInterval, never)), Due: s.checkIsRequested,
 		},
@@ -125,11 +120,6 @@ func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
 	}
 	t.blocks.SetShort(s.freeSpace().Short())
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
-}
-
-func (s *Server) isComparingReferences(time.Time) bool {
-	t := s.currentTerm()
-	return t != nil && t.blocks.IsComparing()
 }
 
 // oldestFreed returns how long ago the grace period of the oldest freed block has ended.

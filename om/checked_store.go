@@ -13,8 +13,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// inspectionTimeout bounds the reading of all record headers of a container, on a hard disk that has clients.
-const inspectionTimeout = 15 * time.Minute
+const (
+	// inspectionTimeout bounds the reading of all record headers of a container, on a hard disk that has clients.
+	inspectionTimeout = 15 * time.Minute
+	// scrubTimeout bounds the reading of all files of another om.
+	scrubTimeout = time.Hour
+)
 
 // checkedStore implements check.Store for one check. It is the only part of om that calls datanodes.
 type checkedStore struct {
@@ -42,13 +46,19 @@ func (c *checkedStore) View(ctx context.Context, read func(check.Rows) error) er
 	return c.s.node.View(func(tx *table.Txn) error { return read(tx) })
 }
 
-func (c *checkedStore) DifferingOMs(ctx context.Context) (lines []string) {
+func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
 	for _, m := range c.s.member.Standings(ctx) {
-		if m.Differs != "" {
-			lines = append(lines, "the rows of "+m.ID+" differ from those of the leader: "+m.Differs)
+		if m.Joined && m.Configured {
+			all = append(all, check.OM{ID: m.ID, Silent: !m.Answers || m.Empty, Differs: m.Differs})
 		}
 	}
-	return lines
+	return all
+}
+
+func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error) {
+	ctx, cancel := context.WithTimeout(ctx, scrubTimeout)
+	defer cancel()
+	return c.s.member.Scrub(ctx, id)
 }
 
 func (c *checkedStore) Reported() []uint64 { return c.s.view.Held() }

@@ -103,10 +103,10 @@ func TestBlockWithAReferenceRowIsNotDeleted(t *testing.T) {
 		s = openServer(t, cfg)
 		nodes[0].s = s
 		deleteKey(t, s, ref, fmt.Sprint(restart))
+		until(t, nodes, "the next block in the queue is deleted", func() bool { return ordered(ls[restart].Id) })
 		if found := contradictedInStatus(t, s); len(found) != 1 || !strings.HasPrefix(found[0], want) {
 			t.Errorf("the status after restart %d has %q, want %q", restart, found, want)
 		}
-		until(t, nodes, "the next block in the queue is deleted", func() bool { return ordered(ls[restart].Id) })
 		if ordered(victim) {
 			t.Fatal("om has ordered the deletion of a block that an object uses")
 		}
@@ -120,22 +120,5 @@ func TestBlockWithAReferenceRowIsNotDeleted(t *testing.T) {
 	until(t, nodes, "both facts agree, and the block is deleted", func() bool { return ordered(victim) })
 	if found := contradictedInStatus(t, s); found != nil {
 		t.Errorf("after the object is gone: %q", found)
-	}
-}
-
-// No deletion is due for a block without a row. Only the comparison of all blocks finds it.
-func TestMissingBlockRowIsAnErrorOfTheStatus(t *testing.T) {
-	cfg, _ := testConfig(t, t.TempDir())
-	s := openServer(t, cfg)
-	startNodes(t, s, 1)
-	l := leases(t, s, 1, "ONE")[0]
-	commit(t, s, makeBucket(t, s), "key", l, 10)
-	closeServer(t, s)
-	damageTables(t, cfg, func(tx *table.Txn) { table.Blocks.Delete(tx, table.BlockKey(l.Id.Container, l.Id.Local)) })
-	s = openServer(t, cfg)
-	defer closeServer(t, s)
-	want := []string{fmt.Sprintf("block %d/%d: count 0, reference rows 1", l.Id.Container, l.Id.Local)}
-	if found := contradictedInStatus(t, s); !slices.Equal(found, want) {
-		t.Errorf("the status has %q, want %q", found, want)
 	}
 }

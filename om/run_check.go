@@ -86,14 +86,11 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	began, store := time.Now(), s.newCheckedStore(t)
 	defer store.close()
 	before, err := s.checkRecord()
-	if err == nil && req.ReadData {
-		err = s.node.Scrub()
-	}
 	if err != nil {
 		return nil, err
 	}
 	report, err := check.Run(ctx, store, check.Options{
-		ReadData: req.ReadData, Suspects: before.GetLast().GetDamagedContainers(),
+		ReadData: req.ReadData, Last: before.GetLast(),
 		Step: func(done float64) error {
 			if s.currentTerm() != t {
 				return ozerr.New(ozerr.NotLeader, "leadership changed during the check")

@@ -51,11 +51,7 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_GetRoles:
 		return s.roles(ctx)
 	case *ompb.Request_GetGroup:
-		resp, err := s.member.Info()
-		if err == nil {
-			resp.GetGroup().Unadopted = resp.GetGroup().Recovery != 0 && s.checkFollowed() != nil
-		}
-		return resp, err
+		return s.group(op.GetGroup)
 	case *ompb.Request_GetBackup:
 		if err := s.checkFollowed(); err != nil { // the backup would count as the newest
 			return nil, err
@@ -70,6 +66,20 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 		return nil, err
 	}
 	return s.answerClient(ctx, req)
+}
+
+func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
+	var damage []*ompb.Finding
+	if req.GetScrub() {
+		if damage, err = s.node.Scrub(); err != nil {
+			return nil, err
+		}
+	}
+	if resp, err = s.member.Info(); err == nil {
+		info := resp.GetGroup()
+		info.Damage, info.Unadopted = damage, info.Recovery != 0 && s.checkFollowed() != nil
+	}
+	return resp, err
 }
 
 // answerClient answers a request that is not about the group of oms.

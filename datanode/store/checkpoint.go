@@ -105,22 +105,23 @@ func (c *container) loadCheckpoint() (checkpoint, error) {
 }
 
 // repairCheckpoint writes the checkpoint of a closed container again if it is missing or
-// damaged.
-func (c *container) repairCheckpoint(ctx context.Context) error {
+// damaged, and reports whether it has done that.
+func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err error) {
 	if err := c.lockAppend(ctx); err != nil {
-		return err
+		return false, err
 	}
 	defer c.unlockAppend()
 	c.mu.RLock()
 	fine := c.state == dnpb.ContainerState_CLOSED && c.writeErr == nil && !c.stopped
 	c.mu.RUnlock()
 	if !fine {
-		return nil
+		return false, nil
 	}
-	_, err := c.loadCheckpoint()
+	_, err = c.loadCheckpoint()
 	if err == nil || (!errors.Is(err, format.ErrInvalid) && !notExist(err)) {
-		return nil // readable, or the disk fails, which other checks will find
+		return false, nil // readable, or the disk fails, which other checks will find
 	}
 	c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("replacing a damaged checkpoint")
-	return c.checkpoint(ctx, dnpb.ContainerState_CLOSED)
+	err = c.checkpoint(ctx, dnpb.ContainerState_CLOSED)
+	return err == nil, err
 }

@@ -14,7 +14,7 @@ import (
 var errDeleted = errors.New("another program has deleted or replaced its file; it can be read only until the next stop")
 
 // checkName returns errDeleted if the log has lost its name. Other errors say nothing about that, and are left to the
-// checks of the disk. The caller holds appendLock, so this datanode does not extend, replace or remove the log.
+// checks of the disk. The caller holds appendLock, so this datanode does not replace or remove the log.
 func (c *container) checkName() error {
 	c.mu.RLock()
 	skip := c.stopped || c.state == dnpb.ContainerState_UNHEALTHY
@@ -29,8 +29,8 @@ func (c *container) checkName() error {
 		return nil
 	}
 	defer f.Close()
-	named, errNamed := f.Size()
-	if own, err := c.file.Size(); err == nil && errNamed == nil && named != own {
+	named, errNamed := f.Identity()
+	if own, err := c.file.Identity(); err == nil && errNamed == nil && named != own {
 		return errDeleted
 	}
 	return nil

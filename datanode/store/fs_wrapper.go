@@ -166,6 +166,12 @@ func (f monitoredFile) Size() (int64, error) {
 	return n, f.d.noteReadError(err)
 }
 
+func (f monitoredFile) Identity() (any, error) {
+	defer f.d.startOp()()
+	id, err := f.File.Identity()
+	return id, f.d.noteReadError(err)
+}
+
 func (f monitoredFile) PunchHole(off, n int64) error {
 	defer f.d.startOp()()
 	return f.d.noteWriteError(f.File.PunchHole(off, n))

@@ -3,43 +3,47 @@ package store
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
-	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // Inspect looks at a log on its disk, for a check of the store, and returns what is wrong with it, or "". A damaged log
-// becomes unhealthy, so that it is repaired. With records, Inspect reads the headers of all durable records.
-func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage string, err error) {
+// becomes unhealthy, so that it is repaired. With records, Inspect reads the headers of all records, and the
+// checkpoint. mended says what Inspect has repaired without harm to any block.
+func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mended string, err error) {
 	for {
 		c, err := s.find(id)
 		if err != nil {
-			return "", err
+			return "", "", err
 		}
 		if err := c.disk.usable(); err != nil {
-			return err.Error(), nil
+			return err.Error(), "", nil
 		}
 		if !c.healthy() {
-			return "the datanode has found damage in its file, or has failed to write to it", nil
+			return "the datanode has found damage in its file, or has failed to write to it", "", nil
 		}
 		err = c.disk.do(ctx, func() error { return c.inspect(ctx, records) })
 		switch {
 		case err == nil:
-			return "", nil
+			return "", "", nil
+		case errors.Is(err, errCheckpointRestored):
+			return "", err.Error(), nil
 		case errors.Is(err, errHeaderRestored):
-			return err.Error(), nil
+			return err.Error(), "", nil
 		case ctx.Err() != nil:
-			return "", ozerr.Ended(ctx, "inspecting a container")
+			return "", "", ozerr.Ended(ctx, "inspecting a container")
 		}
 		if now, _ := s.find(id); now == c && !c.isStopped() { // otherwise the log was replaced or removed meanwhile
 			c.markDamaged(err)
-			return err.Error(), nil
+			return err.Error(), "", nil
 		} else if now == c {
-			return "", ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
+			return "", "", ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
 		}
 	}
 }
@@ -55,36 +59,68 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 		return err
 	}
 	c.mu.RLock()
-	durable, closed := c.durable, c.state == dnpb.ContainerState_CLOSED
+	durable, end := c.durable, c.end
 	c.mu.RUnlock()
-	size, err := c.file.Size()
-	err = cmp.Or(err, c.checkName(), c.checkLength())
+	err := cmp.Or(c.checkName(), c.checkLength())
 	if c.unlockAppend(); err != nil {
 		return err
 	}
 	if records {
 		_ = c.file.DropCache(0, durable) // a hint
 	}
-	if _, err := c.readHeader(); err != nil {
+	if h, err := c.readHeader(); err != nil {
 		return err
+	} else if h.Salt != c.salt {
+		return fmt.Errorf("%w: another log was copied into the file", format.ErrInvalid)
+	}
+	if records {
+		if err := c.inspectRecords(ctx, end); err != nil {
+			return err
+		}
 	}
 	if err := c.restoreHeader(); err != nil || !records {
 		return err
 	}
-	res, err := format.Scan(prefixOf{c.file, min(size, durable)}, c.salt, format.FileHeaderSize,
-		func(format.Found) error { return ctx.Err() })
-	if err == nil && (len(res.Corrupt) > 0 || res.End < durable) {
-		err = fmt.Errorf("%w: some records of the file are not valid", format.ErrInvalid)
+	repaired, err := c.repairCheckpoint(ctx)
+	if repaired {
+		return errCheckpointRestored
+	} else if err != nil {
+		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("could not verify the checkpoint")
 	}
-	if err == nil && closed {
-		if err := c.repairCheckpoint(ctx); err != nil && !errors.Is(err, errReplaced) {
-			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("could not verify the checkpoint")
-		}
-	}
-	return err
+	return nil
 }
 
-var errHeaderRestored = errors.New("one of the two copies of its file's header was not valid, and is written again")
+// inspectRecords verifies the headers and tables of the records before end. It follows the description in package
+// format and not its parser, because the check shares no code with what it checks.
+func (c *container) inspectRecords(ctx context.Context, end int64) error {
+	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
+	head, table := make([]byte, 64), []byte(nil)
+	for off := int64(4096); off < end; {
+		if err := cmp.Or(ctx.Err(), format.ReadFull(c.file, head, off)); err != nil {
+			return err
+		}
+		place := le.AppendUint64(le.AppendUint64(nil, c.salt), uint64(off))
+		sum := crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, head[8:])
+		size := int(le.Uint32(head[12:]))
+		if string(head[:4]) != "mOzR" || le.Uint32(head[4:]) != sum || size > 1<<20 {
+			return fmt.Errorf("%w: the header of the record at byte %d", format.ErrInvalid, off)
+		}
+		table = slices.Grow(table[:0], size)[:size]
+		if err := format.ReadFull(c.file, table, off+64); err != nil {
+			return err
+		}
+		if crc32.Checksum(table, castagnoli) != le.Uint32(head[60:]) {
+			return fmt.Errorf("%w: the table of the record at byte %d", format.ErrInvalid, off)
+		}
+		off = (off + 64 + int64(size) + int64(le.Uint32(head[32:])) + 7) &^ 7
+	}
+	return nil
+}
+
+var (
+	errHeaderRestored     = errors.New("one of the two copies of its file's header was not valid, and is written again")
+	errCheckpointRestored = errors.New("its index file was missing or damaged, and is written again")
+)
 
 // restoreHeader replaces a damaged copy of the log's header with the other one, and then returns errHeaderRestored.
 func (c *container) restoreHeader() error {
@@ -99,11 +135,3 @@ func (c *container) restoreHeader() error {
 	_, err := c.file.WriteAt(good, offset)
 	return cmp.Or(err, errHeaderRestored)
 }
-
-// prefixOf is the beginning of a file, to which writers may be appending.
-type prefixOf struct {
-	vfs.File
-	size int64
-}
-
-func (f prefixOf) Size() (int64, error) { return f.size, nil }

@@ -295,7 +295,8 @@ func (x *Scrubber) verifyFiles(ctx context.Context, c *container, broken bool) e
 		c.markDamaged(err)
 		return nil
 	}
-	return c.repairCheckpoint(ctx)
+	_, err = c.repairCheckpoint(ctx)
+	return err
 }
 
 // checkLog reads the log like a start without a checkpoint, and returns what is wrong.

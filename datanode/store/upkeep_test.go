@@ -265,7 +265,8 @@ func TestDeletedLogs(t *testing.T) {
 		"replaced": func(dir string) error {
 			logs, err := filepath.Glob(dir + "/*.log")
 			for _, name := range logs {
-				err = errors.Join(err, vfs.WriteFile(vfs.Disk{}, name, []byte("older")))
+				same, errRead := os.ReadFile(name)
+				err = errors.Join(err, errRead, vfs.WriteFile(vfs.Disk{}, name, same))
 			}
 			return err
 		},
@@ -368,9 +369,42 @@ func TestTruncatedLogIsNotExtended(t *testing.T) {
 			keep(t, s, block(1, 1), bytesFor(1, 3000))
 			must(t, os.Truncate(dir+"/containers/0000000000000001.log", 5000))
 			errAppend := appendTo(s)
-			damage, err := s.Inspect(ctx, store.LogID{Container: 1}, false)
+			damage, _, err := s.Inspect(ctx, store.LogID{Container: 1}, false)
 			if errAppend == nil || damage == "" || err != nil {
 				t.Errorf("the append: %v; the inspection: %q, %v", errAppend, damage, err)
+			}
+		})
+	}
+}
+
+func TestInspectionReadsRecordsAndTheCheckpoint(t *testing.T) {
+	for name, c := range map[string]struct {
+		suffix         string
+		offset         int64 // from the end, if it is negative
+		damage, mended bool
+	}{
+		"payload, which the caller reads": {".log", 5000, false, false},
+		"header":                          {".log", 4096 + 20, true, false},
+		"table":                           {".log", 4096 + 65, true, false},
+		"last mark":                       {".log", -20, true, false},
+		"checkpoint":                      {".idx", -1, false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, opt := t.TempDir(), store.DefaultOptions()
+			opt.MinFree = 0
+			s, err := store.Open([]store.Disk{{Dir: dir, FS: vfs.Disk{}}}, opt)
+			must(t, err)
+			defer func() { must(t, s.Close(ctx)) }()
+			keep(t, s, block(1, 1), bytesFor(1, 3001))
+			must(t, s.CloseContainer(ctx, 1))
+			path := dir + "/containers/0000000000000001" + c.suffix
+			content, err := os.ReadFile(path)
+			must(t, err)
+			content[(c.offset+int64(len(content)))%int64(len(content))] ^= 1
+			must(t, os.WriteFile(path, content, 0o600))
+			damage, mended, err := s.Inspect(ctx, store.LogID{Container: 1}, true)
+			if (damage != "") != c.damage || (mended != "") != c.mended || err != nil {
+				t.Errorf("damage %q, mended %q, %v", damage, mended, err)
 			}
 		})
 	}

@@ -130,6 +130,13 @@ func (d diskFile) Size() (int64, error) {
 	return st.Size(), nil
 }
 
+// Identity implements File with the device and the inode.
+func (d diskFile) Identity() (any, error) {
+	var st unix.Stat_t
+	err := d.control("fstat", func(fd int) error { return unix.Fstat(fd, &st) })
+	return [2]any{st.Dev, st.Ino}, err
+}
+
 // Allocated implements File with fstat(2), which counts in units of 512 bytes.
 func (d diskFile) Allocated() (int64, error) {
 	var st unix.Stat_t

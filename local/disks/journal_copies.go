@@ -118,6 +118,7 @@ func (s *Set) load(ctx context.Context, sources []*Disk, name string, size int64
 	for _, o := range all {
 		if !bytes.Equal(o.value, m.content) && o.Trouble() == nil && ctx.Err() == nil {
 			err := s.put(ctx, o.Disk, name, m.content)
+			m.repairs = append(m.repairs, outcome[string]{o.Disk, filepath.Join(journalDir, name), err})
 			s.o.Log.Warn().AnErr("error", err).Str("folder", o.Path).Str("file", name).
 				Msg("a copy of the metadata was incomplete or damaged, and is taken from the other disks")
 		}
@@ -325,18 +326,26 @@ func (s *Set) keepCopies(ctx context.Context) {
 	for ticks.Sleep(ctx, pause) {
 		s.findDeleted(ctx)
 		err := s.addCopies(ctx, "")
-		if err == nil && (s.scrubSoon.Swap(false) || time.Now().After(due)) {
-			due, err = time.Now().Add(scrubInterval), s.scrub(ctx)
+		if err == nil && time.Now().After(due) {
+			due = time.Now().Add(scrubInterval)
+			_, err = s.Journal(ctx).Scrub() // it logs the damage
 		}
 		if pause = min(2*pause, shortestPause); err == nil || ctx.Err() != nil {
 			pause = tendInterval
 			continue
 		}
 		s.o.Log.Error().Err(err).Msg("could not copy the metadata, will retry")
-		if errors.Is(err, errDamaged) && s.writing.LockContext(ctx) == nil {
-			s.damagedAt.Store(s.journal.last)
-			s.writing.Unlock()
+		if errors.Is(err, errDamaged) {
+			s.noteDamaged(ctx)
 		}
+	}
+}
+
+// noteDamaged asks for a new base, because a file is damaged in all copies.
+func (s *Set) noteDamaged(ctx context.Context) {
+	if s.writing.LockContext(ctx) == nil {
+		s.damagedAt.Store(s.journal.last)
+		s.writing.Unlock()
 	}
 }
 
@@ -404,26 +413,4 @@ func (d *Disk) noteReplacedLog() {
 	if errOwn == nil && errNamed == nil && !os.SameFile(own, named) {
 		d.logReplaced = true
 	}
-}
-
-// ScrubSoon has all copies of the journal compared and repaired in the background, before their time.
-func (s *Set) ScrubSoon() { s.scrubSoon.Store(true) }
-
-// scrub compares all copies of all files, and repairs them from each other.
-func (s *Set) scrub(ctx context.Context) error {
-	j := s.Journal(ctx)
-	var names []string
-	err := j.durably(func(files *journal) error {
-		names = files.names()
-		all, _, _ := s.readCopies(ctx, s.copies(), files.tail)
-		for _, o := range all {
-			files.current[o.Disk] = bytes.Equal(o.value, padded(files.content))
-		}
-		return nil
-	})
-	for _, name := range names {
-		_, failed := j.read(func(*journal) string { return name })
-		err = errors.Join(err, failed)
-	}
-	return err
 }

@@ -101,6 +101,8 @@ type merged struct {
 	content []byte
 	data    [][]byte // of the records
 	last    uint64   // index in the last record
+
+	repairs []outcome[string] // the paths of the copies that Set.load has written again
 }
 
 // merge takes each record from a copy in which it is good, until there is none. What follows is a write that was

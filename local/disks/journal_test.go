@@ -123,7 +123,9 @@ func TestRottenCopiesRepairEachOther(t *testing.T) {
 		s.flip(s.path(2, journalDir, names[1]), len(s.set.journal.content)-1)
 	}
 	rot()
-	s.must(s.set.scrub(t.Context()))
+	if damage, err := s.set.Journal(t.Context()).Scrub(); len(damage) != 5 || err != nil {
+		t.Errorf("the scrub reports %v, %v", damage, err)
+	}
 	for _, name := range names {
 		if first := s.read(s.path(1, journalDir, name)); first != s.read(s.path(2, journalDir, name)) ||
 			first != s.read(s.path(3, journalDir, name)) {

@@ -133,14 +133,23 @@ func parseLabel(file []byte) (l label, ok bool) {
 	return label{}, false
 }
 
-func writeLabel(root *os.Root, l label) error {
+// encode returns one copy of the label.
+func (l label) encode() ([]byte, error) {
 	text, err := json.Marshal(l)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	line, padded := crc32c.FormatLine(labelPrefix()+string(text)), make([]byte, labelBytes)
 	if copy(padded, line) < len(line) {
-		return fmt.Errorf("a label of %d bytes is too large; use shorter paths", len(line))
+		return nil, fmt.Errorf("a label of %d bytes is too large; use shorter paths", len(line))
+	}
+	return padded, nil
+}
+
+func writeLabel(root *os.Root, l label) error {
+	padded, err := l.encode()
+	if err != nil {
+		return err
 	}
 	f, err := root.OpenFile(labelFile, os.O_WRONLY, 0)
 	if errors.Is(err, os.ErrNotExist) {

@@ -62,7 +62,6 @@ type Set struct {
 	// damagedAt is the last entry at the time when a file was found damaged in all copies, and 0 after a later base.
 	// Status reads it without the lock.
 	damagedAt atomic.Uint64
-	scrubSoon atomic.Bool // see ScrubSoon
 
 	mu      sync.Mutex // never held while a disk is used
 	disks   []*Disk    // one for each path

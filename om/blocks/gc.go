@@ -110,7 +110,7 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 	nodes := map[uint64][]*commonpb.Node{}
 	var out []*pendingDelete
 	add := func(row *ompb.DeletedBlock) {
-		if g.readers.has(row, now, g.lag) || g.contradictions.keeps(tx, row.Id) {
+		if g.readers.has(row, now, g.lag) || g.contradictions.keeps(tx, row) {
 			g.kept = append(g.kept, row)
 			return
 		}
@@ -127,7 +127,9 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 	kept := g.kept
 	g.kept = nil
 	for _, row := range kept {
-		add(row)
+		if isQueued(tx, row) {
+			add(row)
+		}
 	}
 	for _, row := range table.Deleted.Scan(tx, nil, table.PositionKey(g.index, g.ordinal)) {
 		g.noteFreeing()

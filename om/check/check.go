@@ -16,8 +16,10 @@ import (
 type Store interface {
 	// View calls read with the rows of a state that has every acknowledged change.
 	View(ctx context.Context, read func(Rows) error) error
-	// DifferingOMs describes the oms whose rows differ from these.
-	DifferingOMs(ctx context.Context) []string
+	// OMs returns what is known about each om of the group.
+	OMs(ctx context.Context) []OM
+	// ScrubOM has an om verify its files, and returns the damage.
+	ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error)
 	// Reported returns the containers that datanodes report, in order.
 	Reported() []uint64
 	// Replicas returns how many replicas a container that is not encoded should have.
@@ -38,8 +40,8 @@ type Store interface {
 // Options configure a check.
 type Options struct {
 	ReadData bool
-	// Suspects are containers whose data are read even without ReadData.
-	Suspects []uint64
+	// Last is the report of the last check, or nil. What it has found damaged is read even without ReadData.
+	Last *ompb.CheckReport
 	// Step is called after a few milliseconds of work, with the fraction of the check that is done. It may rest. An
 	// error ends the check.
 	Step func(done float64) error
@@ -55,9 +57,7 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	if err != nil {
 		return nil, err
 	}
-	for _, text := range store.DifferingOMs(ctx) {
-		m.add(ompb.Finding_ERROR, KindOMs, "%s", text)
-	}
+	m.checkOMs(ctx, store, o)
 	report := &ompb.CheckReport{ReadData: o.ReadData, Rows: m.sum.rows, Versions: m.versions, Blocks: m.blocks}
 	d := &data{metadata: m, store: store, options: o, report: report, silent: map[string]error{}}
 	d.options.Step = func(done float64) error { return o.Step(share + done*(1-share)) }

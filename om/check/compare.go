@@ -46,7 +46,7 @@ func (m *member) flaw(kind, what string) flaw {
 }
 
 func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
-	read := d.options.ReadData || slices.Contains(d.options.Suspects, p.id)
+	read := d.options.ReadData || slices.Contains(d.options.Last.GetDamagedContainers(), p.id)
 	c, members := &comparison{page: p}, make([]*member, len(p.nodes))
 	for i, node := range p.nodes {
 		members[i] = &member{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
@@ -148,6 +148,9 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 		}
 		if more = resp.Truncated && len(resp.Blocks) > 0; resp.Damage != "" {
 			m.damage = resp.Damage
+		}
+		if resp.Mended != "" {
+			d.add(ompb.Finding_MENDED, KindDamagedFile, "container %d on datanode %s: %s", p.id, m.node.Id, resp.Mended)
 		}
 		for _, b := range resp.Blocks {
 			if b.Local <= p.last {

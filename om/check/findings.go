@@ -20,6 +20,7 @@ const (
 	KindLostBlocks       = "lost-blocks"
 	KindRedundancy       = "redundancy"
 	KindDamagedCopy      = "damaged-copy"
+	KindDamagedFile      = "damaged-file"
 	KindUnchecked        = "unchecked"
 	KindUnknownBlocks    = "unknown-blocks"
 	KindUnknownContainer = "unknown-container"

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Journal stores the state of a node without peers outside of its directory: an export of the table, called the base,
@@ -27,6 +28,8 @@ type Journal interface {
 	BasePart(previous bool, n int) ([]byte, error)
 	// AddBasePart stores part n of a new base. After the last part, the journal drops older bases and log.
 	AddBasePart(index uint64, n int, part []byte, last bool) error
+	// Scrub verifies all files that the journal depends on, repairs them if possible, and returns the damage.
+	Scrub() ([]*ompb.Finding, error)
 }
 
 // journalLog is raft's log in memory. Raft needs it only for entries since Open, because there is no follower.

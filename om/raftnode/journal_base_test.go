@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/table/tabletest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // memoryJournal is a Journal that keeps everything. Each of its bases has one part.
@@ -21,6 +22,7 @@ type memoryJournal struct {
 }
 
 func (j *memoryJournal) Bounds() (base, last uint64, err error) { return j.base, j.last, nil }
+func (j *memoryJournal) Scrub() ([]*ompb.Finding, error)        { return nil, nil }
 func (j *memoryJournal) Records(uint64) ([][]byte, error)       { return j.records, nil }
 
 func (j *memoryJournal) Append(last uint64, record []byte) (bool, error) {

@@ -34,6 +34,7 @@ type logStore struct {
 
 	log     zerolog.Logger
 	covered atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
+	dropped atomic.Uint64 // how often GetLog has deleted a bad record
 	fatal   func(error)
 	opened  time.Time
 	writing atomic.Int64 // start of the current write in ns since opened, which identifies it; 0: none
@@ -168,6 +169,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 		return err
 	}
 	s.log.Warn().Err(err).Msg("deleting log records up to a bad one; the table already has their changes")
+	s.dropped.Add(1)
 	if err := s.DeleteRange(first, index); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 const (
@@ -30,8 +31,35 @@ func (n *Node) scrubLoop() {
 	}
 }
 
-// Scrub verifies the files of the table and the log now, in half of the disk's time. Damage ends the process.
-func (n *Node) Scrub() error { return n.scrub(startRest) }
+// Scrub verifies the files of the table, the log and the Journal now, in half of the disk's time. Damage of rows or of
+// needed entries ends the process. Scrub returns other damage, without a kind.
+func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
+	add := func(severity ompb.Finding_Severity, text string) {
+		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})
+	}
+	dropped := n.logs.dropped.Load()
+	if err := n.scrub(startRest); err != nil {
+		return nil, err
+	}
+	if n.logs.dropped.Load() != dropped {
+		add(ompb.Finding_MENDED, "the log had a damaged entry, which the tables do not need any more")
+	}
+	if err := n.fsm.use((*table.DB).VerifyManifest); errors.Is(err, table.ErrCorrupt) {
+		add(ompb.Finding_WARNING, "the next start cannot open the tables: "+err.Error())
+	} else if err != nil {
+		return nil, err
+	}
+	if n.cfg.Journal != nil {
+		more, err := n.cfg.Journal.Scrub()
+		return append(damage, more...), err
+	}
+	if repaired, err := n.logs.votes.scrub(); err != nil {
+		add(ompb.Finding_WARNING, "the file of votes is damaged: "+err.Error())
+	} else if repaired {
+		add(ompb.Finding_MENDED, "the file of votes was damaged, and is written again")
+	}
+	return damage, nil
+}
 
 // Failed reports whether the table is damaged or closed, so that this om can answer nothing any more.
 func (n *Node) Failed() bool { return n.fsm.use((*table.DB).Err) != nil }

@@ -24,6 +24,7 @@ import (
 // the node must not vote.
 type votes struct {
 	file voteFile
+	path string
 
 	mu  sync.Mutex
 	now ballot
@@ -70,7 +71,7 @@ func openVotes(dir string) (*votes, error) {
 	if err := file.Sync(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &votes{file: file, now: now}, nil
+	return &votes{file: file, path: path, now: now}, nil
 }
 
 // replaceVotes writes both copies to a new file, and so to other sectors. The old file stays
@@ -171,6 +172,18 @@ func (v *votes) write(b ballot) error {
 		}
 	}
 	return nil
+}
+
+// scrub compares the file with the present vote, and writes the file again if it differs.
+func (v *votes) scrub() (repaired bool, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	want, errEncode := v.now.encode()
+	has, err := os.ReadFile(v.path)
+	if err = errors.Join(errEncode, err); err != nil || bytes.HasPrefix(has, append(want, want...)) {
+		return false, err
+	}
+	return true, v.write(v.now)
 }
 
 // Set returns when the value is durable.

@@ -43,11 +43,6 @@ func (u *BlockUse) readRow(tx *table.Txn) {
 	u.row, u.hasRow = (&call{tx: tx}).blockRow(blockID{u.Container, u.Local})
 }
 
-// UsesFrom returns, in order, the facts about all blocks that have a row of either kind, beginning at a row key.
-func UsesFrom(tx *table.Txn, from []byte) iter.Seq[BlockUse] {
-	return joinUses(tx, table.Blocks.Scan(tx, nil, from), table.References.Scan(tx, nil, from))
-}
-
 // joinUses merges sorted block rows and sorted reference rows.
 func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
 	return func(yield func(BlockUse) bool) {

@@ -45,7 +45,8 @@ func contradictedBlocks(f *Facts) *ompb.Problem {
 	return problem(ompb.Problem_ERROR, "The metadata contradicts itself about "+plural(len(f.Contradictions), "block"),
 		"om's records disagree about whether objects use these blocks, so the blocks are kept and can still be read. "+
 			"The cause is a bug or damaged metadata.",
-		"Keep the present backups of the metadata, and report this as a bug, with the lines below.", f.Contradictions)
+		`Keep the present backups of the metadata, run "ozone admin check", and report this as a bug, with the lines `+
+			"below.", f.Contradictions)
 }
 
 func massChanges(f *Facts) *ompb.Problem {

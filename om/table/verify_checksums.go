@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -68,17 +69,11 @@ func (db *DB) clearSuspicion() error {
 // verifyTables verifies the tables in dir before badger opens it, unless that can be left for later. It ignores files
 // that are not in the manifest, because they are incomplete or were replaced.
 func verifyTables(dir string, o Options) (unverified bool, err error) {
-	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
+	manifest, err := readManifest(dir, o)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
-	}
-	if err != nil {
+	} else if err != nil {
 		return false, err
-	}
-	defer f.Close()
-	manifest, _, err := badger.ReplayManifestFile(f, 0, badgerOptions(dir, o))
-	if err != nil {
-		return false, fmt.Errorf("%w: manifest: %w", ErrCorrupt, err)
 	}
 	var size int64
 	for id := range manifest.Tables {
@@ -95,6 +90,27 @@ func verifyTables(dir string, o Options) (unverified bool, err error) {
 		}
 	}
 	return false, nil
+}
+
+// VerifyManifest returns ErrCorrupt if the next Open would refuse the list of the table files. The database works on.
+func (db *DB) VerifyManifest() error {
+	_, err := readManifest(db.dir, Options{})
+	if err != nil { // badger may have been appending
+		_, err = readManifest(db.dir, Options{})
+	}
+	return cmp.Or(checkManifest(db.dir), err)
+}
+
+func readManifest(dir string, o Options) (manifest badger.Manifest, err error) {
+	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
+	if err != nil {
+		return manifest, err
+	}
+	defer f.Close()
+	if manifest, _, err = badger.ReplayManifestFile(f, 0, badgerOptions(dir, o)); err != nil {
+		err = fmt.Errorf("%w: manifest: %w", ErrCorrupt, err)
+	}
+	return manifest, err
 }
 
 // verifyFile reads a table in one piece, which spares a hard disk the jumps of page faults. It has up to 64 MiB.

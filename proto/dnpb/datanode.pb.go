@@ -725,6 +725,7 @@ type ListBlocksResponse struct {
 	Blocks        []*StoredBlock         `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	Truncated     bool                   `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	Damage        string                 `protobuf:"bytes,3,opt,name=damage,proto3" json:"damage,omitempty"` // after an inspection: what is wrong with the log or its disk
+	Mended        string                 `protobuf:"bytes,4,opt,name=mended,proto3" json:"mended,omitempty"` // and what the inspection has repaired, without harm to any block
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -776,6 +777,13 @@ func (x *ListBlocksResponse) GetTruncated() bool {
 func (x *ListBlocksResponse) GetDamage() string {
 	if x != nil {
 		return x.Damage
+	}
+	return ""
+}
+
+func (x *ListBlocksResponse) GetMended() string {
+	if x != nil {
+		return x.Mended
 	}
 	return ""
 }
@@ -2128,11 +2136,12 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"Inspection\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04FILE\x10\x01\x12\v\n" +
-	"\aRECORDS\x10\x02\"\x7f\n" +
+	"\aRECORDS\x10\x02\"\x97\x01\n" +
 	"\x12ListBlocksResponse\x123\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x1b.ozone.datanode.StoredBlockR\x06blocks\x12\x1c\n" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x16\n" +
-	"\x06damage\x18\x03 \x01(\tR\x06damage\"S\n" +
+	"\x06damage\x18\x03 \x01(\tR\x06damage\x12\x16\n" +
+	"\x06mended\x18\x04 \x01(\tR\x06mended\"S\n" +
 	"\vStoredBlock\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\x04R\x05local\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12\x16\n" +

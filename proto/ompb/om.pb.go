@@ -12081,6 +12081,7 @@ func (x *ReportProblems) GetProblems() []*Problem {
 // before it starts a new group.
 type GetGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Scrub         bool                   `protobuf:"varint,1,opt,name=scrub,proto3" json:"scrub,omitempty"` // for a check of the store: the om first verifies its files, which can take long
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12115,6 +12116,13 @@ func (*GetGroup) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
+func (x *GetGroup) GetScrub() bool {
+	if x != nil {
+		return x.Scrub
+	}
+	return false
+}
+
 type GroupInfo struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                // of the om that answers
@@ -12135,11 +12143,12 @@ type GroupInfo struct {
 	Replaced   []string               `protobuf:"bytes,104,rep,name=replaced,proto3" json:"replaced,omitempty"`                        // directories with states that it could not use, each with the reason
 	// Highest log index that a leader has acknowledged, according to recent heartbeats of datanodes;
 	// 0: there were none.
-	Acknowledged  uint64    `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
-	Process       uint64    `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
-	FeatureLevel  uint32    `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
-	BootId        string    `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
-	Sums          []*RowSum `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
+	Acknowledged  uint64     `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	Process       uint64     `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
+	FeatureLevel  uint32     `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
+	BootId        string     `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
+	Sums          []*RowSum  `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
+	Damage        []*Finding `protobuf:"bytes,421,rep,name=damage,proto3" json:"damage,omitempty"`                                  // what GetGroup.scrub has found
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12317,6 +12326,13 @@ func (x *GroupInfo) GetBootId() string {
 func (x *GroupInfo) GetSums() []*RowSum {
 	if x != nil {
 		return x.Sums
+	}
+	return nil
+}
+
+func (x *GroupInfo) GetDamage() []*Finding {
+	if x != nil {
+		return x.Damage
 	}
 	return nil
 }
@@ -19885,9 +19901,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05ERROR\x10\x02\"W\n" +
 	"\x0eReportProblems\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
-	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\"\n" +
-	"\n" +
-	"\bGetGroup\"\xdf\x04\n" +
+	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\" \n" +
+	"\bGetGroup\x12\x14\n" +
+	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\x8b\x05\n" +
 	"\tGroupInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -19912,7 +19928,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\aprocess\x18\xb4\x01 \x01(\x04R\aprocess\x12$\n" +
 	"\rfeature_level\x18\xbe\x01 \x01(\rR\ffeatureLevel\x12\x18\n" +
 	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12%\n" +
-	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sums\"Z\n" +
+	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sums\x12*\n" +
+	"\x06damage\x18\xa5\x03 \x03(\v2\x11.ozone.om.FindingR\x06damage\"Z\n" +
 	"\x06RowSum\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -20734,8 +20751,9 @@ var file_ompb_om_proto_goTypes = []any{
 	(*commonpb.BlockID)(nil),          // 236: ozone.common.BlockID
 	(dnpb.ContainerState)(0),          // 237: ozone.datanode.ContainerState
 	(*JobStatus)(nil),                 // 238: ozone.om.JobStatus
-	(*ReplicationRule)(nil),           // 239: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 240: google.protobuf.FieldOptions
+	(*Finding)(nil),                   // 239: ozone.om.Finding
+	(*ReplicationRule)(nil),           // 240: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 241: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -21054,76 +21072,77 @@ var file_ompb_om_proto_depIdxs = []int32{
 	112, // 313: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
 	121, // 314: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
 	116, // 315: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	3,   // 316: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 317: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	235, // 318: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	237, // 319: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	234, // 320: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	235, // 321: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 322: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	236, // 323: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 324: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 325: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 326: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 327: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 328: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 329: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 330: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 331: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 332: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 333: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 334: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 335: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 336: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 337: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 338: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 339: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 340: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 341: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 342: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 343: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	171, // 344: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	171, // 345: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	173, // 346: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 347: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	226, // 348: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 349: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 350: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	226, // 351: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 352: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 353: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 354: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 355: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 356: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 357: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 358: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 359: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 360: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 361: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 362: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 363: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 364: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 365: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 366: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 367: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 368: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 369: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 370: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 371: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 372: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 373: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	239, // 374: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 375: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 376: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 377: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	240, // 378: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	240, // 379: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 380: ozone.om.operation:type_name -> ozone.om.Operation
-	381, // [381:381] is the sub-list for method output_type
-	381, // [381:381] is the sub-list for method input_type
-	380, // [380:381] is the sub-list for extension type_name
-	378, // [378:380] is the sub-list for extension extendee
-	0,   // [0:378] is the sub-list for field type_name
+	239, // 316: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	3,   // 317: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 318: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	235, // 319: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	237, // 320: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	234, // 321: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	235, // 322: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	140, // 323: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	236, // 324: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	141, // 325: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	146, // 326: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 327: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	154, // 328: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	153, // 329: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	153, // 330: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	159, // 331: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 332: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 333: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	160, // 334: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	187, // 335: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 336: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	167, // 337: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	168, // 338: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 339: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	164, // 340: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	164, // 341: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	172, // 342: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	171, // 343: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	171, // 344: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	171, // 345: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	171, // 346: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	173, // 347: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 348: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	226, // 349: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 350: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 351: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	226, // 352: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 353: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 354: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 355: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 356: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 357: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 358: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 359: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 360: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 361: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 362: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 363: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 364: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 365: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 366: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 367: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 368: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 369: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 370: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 371: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 372: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 373: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 374: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	240, // 375: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 376: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 377: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 378: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	241, // 379: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	241, // 380: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 381: ozone.om.operation:type_name -> ozone.om.Operation
+	382, // [382:382] is the sub-list for method output_type
+	382, // [382:382] is the sub-list for method input_type
+	381, // [381:382] is the sub-list for extension type_name
+	379, // [379:381] is the sub-list for extension extendee
+	0,   // [0:379] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

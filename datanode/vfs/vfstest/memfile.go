@@ -48,6 +48,8 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	return c, nil
 }
 
+func (f *memFile) Identity() (any, error) { return f.node, f.check("stat", false) }
+
 // ReadCached treats all bytes as uncached, so that reads wait for the simulated disk.
 func (*memFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCached }
 

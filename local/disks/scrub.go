@@ -1,0 +1,92 @@
+package disks
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Scrub implements raftnode.Journal. It compares the labels, the keys and all copies of the journal, and repairs the
+// labels and the copies.
+func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
+	s := j.set
+	var names []string
+	var repairs []outcome[string]
+	err = j.durably(func(files *journal) error {
+		names, repairs = files.names(), append(s.scrubLabels(j.ctx), s.scrubTail(j.ctx)...)
+		return nil
+	})
+	damage = s.compareKeys(j.ctx)
+	for _, name := range names {
+		m, failed := j.read(func(*journal) string { return name })
+		if errors.Is(failed, errDamaged) {
+			s.noteDamaged(j.ctx)
+			damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: failed.Error()})
+		} else if err = errors.Join(err, failed); len(m.repairs) > 0 && !s.replaced(j.ctx, name) {
+			repairs = append(repairs, m.repairs...)
+		}
+	}
+	for _, o := range repairs {
+		f := &ompb.Finding{Severity: ompb.Finding_MENDED, Text: filepath.Join(o.Path, o.value) + " was missing or damaged"}
+		if o.err != nil {
+			f.Severity, f.Text = ompb.Finding_WARNING, f.Text+", and could not be replaced: "+o.err.Error()
+		}
+		damage = append(damage, f)
+	}
+	for _, f := range damage {
+		s.o.Log.Warn().Stringer("severity", f.Severity).Msg("scrub: " + f.Text)
+	}
+	return damage, err
+}
+
+// scrubTail marks the copies whose newest file differs, so that the file is written again. The caller holds s.writing.
+func (s *Set) scrubTail(ctx context.Context) (repairs []outcome[string]) {
+	files := &s.journal
+	all, _, _ := s.readCopies(ctx, s.copies(), files.tail)
+	for _, o := range all {
+		files.current[o.Disk] = bytes.Equal(o.value, padded(files.content))
+		if !files.current[o.Disk] && o.Trouble() == nil && ctx.Err() == nil {
+			repairs = append(repairs, outcome[string]{o.Disk, filepath.Join(journalDir, files.tail), nil})
+		}
+	}
+	return repairs
+}
+
+// scrubLabels writes those labels again that are not what was written last. The caller holds s.writing.
+func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
+	for _, o := range s.readEverywhere(ctx, labelFile) {
+		if want, err := o.label.encode(); err == nil && !bytes.HasPrefix(o.value, append(want, want...)) {
+			err := s.writeLabels(ctx, []*Disk{o.Disk}, func(*label) {})
+			repairs = append(repairs, outcome[string]{o.Disk, labelFile, err})
+		}
+	}
+	return repairs
+}
+
+// compareKeys reports key files that are missing or differ between the disks. It changes none, because an operator may
+// be bringing a new key to the disks.
+func (s *Set) compareKeys(ctx context.Context) (damage []*ompb.Finding) {
+	for name, key := range s.keys {
+		all := s.readEverywhere(ctx, name)
+		differ := slices.ContainsFunc(all, func(o outcome[[]byte]) bool {
+			return o.err != nil || checksum(o.value) != checksum(all[0].value)
+		})
+		for _, o := range all {
+			if differ && (o.err != nil || checksum(o.value) != checksum(key)) {
+				damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: filepath.Join(o.Path, name) +
+					" is missing or differs from the key in use; the next start takes the key from another disk"})
+			}
+		}
+	}
+	return damage
+}
+
+// readEverywhere reads a file from all disks in use, and leaves out the disks that fail or hang meanwhile.
+func (s *Set) readEverywhere(ctx context.Context, name string) []outcome[[]byte] {
+	all := each(ctx, s.o.patience, false, s.InUse(), func(d *Disk) ([]byte, error) { return d.root.ReadFile(name) })
+	return slices.DeleteFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() != nil || ctx.Err() != nil })
+}
