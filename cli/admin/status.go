@@ -97,14 +97,21 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 
 // describeChecks says when a check has last passed.
 func describeChecks(s statusJSON) string {
+	ago := func(t time.Time) string {
+		if time.Since(t) < time.Minute { // also if om's clock is ahead
+			return "just now"
+		}
+		return humanize.Time(t)
+	}
 	switch {
 	case s.CheckPassed.IsZero():
 		return "none has passed yet"
 	case s.DataCheckPassed.IsZero():
-		return "last passed " + humanize.Time(s.CheckPassed)
+		return "passed " + ago(s.CheckPassed)
+	case s.DataCheckPassed.Equal(s.CheckPassed):
+		return "passed " + ago(s.CheckPassed) + ", and read all data"
 	}
-	return fmt.Sprintf("last passed %s; with all data %s", humanize.Time(s.CheckPassed),
-		humanize.Time(s.DataCheckPassed))
+	return fmt.Sprintf("passed %s; all data were last read %s", ago(s.CheckPassed), ago(s.DataCheckPassed))
 }
 
 // countDisks says how many disks of a store work.

@@ -31,7 +31,8 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 		}
 	}
 	for _, o := range repairs {
-		f := &ompb.Finding{Severity: ompb.Finding_MENDED, Text: filepath.Join(o.Path, o.value) + " was missing or damaged"}
+		path := filepath.Join(o.Path, o.value)
+		f := &ompb.Finding{Severity: ompb.Finding_MENDED, Text: path + " was missing or damaged"}
 		if o.err != nil {
 			f.Severity, f.Text = ompb.Finding_WARNING, f.Text+", and could not be replaced: "+o.err.Error()
 		}
@@ -77,8 +78,8 @@ func (s *Set) compareKeys(ctx context.Context) (damage []*ompb.Finding) {
 		})
 		for _, o := range all {
 			if differ && (o.err != nil || checksum(o.value) != checksum(key)) {
-				damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: filepath.Join(o.Path, name) +
-					" is missing or differs from the key in use; the next start takes the key from another disk"})
+				text := filepath.Join(o.Path, name) + " is missing or differs from the key in use"
+				damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: text})
 			}
 		}
 	}

@@ -25,8 +25,9 @@ func failedCheck(f *Facts) *ompb.Problem {
 	title := fmt.Sprintf("The last check of the store failed (%s)", f.relative(time.Unix(0, last.FinishedNs)))
 	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
 		return problem(ompb.Problem_WARNING, title,
-			"Some copies of data were missing or damaged, or could not be checked.",
-			`Repairs run by themselves, and so does the next check. To check now, run "ozone admin check".`, items)
+			"Some copies of data or metadata were missing or damaged, or could not be checked.",
+			`Data are repaired and checked again by themselves. To check now, run "ozone admin check". `+
+				"docs/check.md explains the findings.", items)
 	}
 	meaning := "The metadata contradicts itself or the datanodes."
 	if last.DeletionsStopped {
