@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-var checkObjects = flag.Int("check.objects", 1_000_000, "the number of objects for BenchmarkCheck")
+var checkObjects = flag.Int("check.objects", 1_000_000, "the larger number of objects for BenchmarkCheck")
 
-// BenchmarkCheck measures the time of a check of an idle store, and how much of their rate clients keep during a check.
+// BenchmarkCheck measures at two sizes the time and the memory of a check of an idle store, and then how much of their
+// rate clients keep during a check.
 //
 //	go test ./local -run - -bench Check -benchtime 1x -timeout 1h
 func BenchmarkCheck(b *testing.B) {
@@ -31,36 +31,60 @@ func BenchmarkCheck(b *testing.B) {
 	if _, err := load.CreateBucket(b.Context(), client.CreateBucketOptions{Volume: "s3v", Bucket: "bucket", S3: true}); err != nil {
 		b.Fatal(err)
 	}
-	load.run(1024, func() bool { return load.next.Load() < int64(*checkObjects) }, false)
-	heap := liveHeap()
-	for b.Loop() {
-		load.check(b.Context(), nil)
+	for _, objects := range []int{*checkObjects / 4, *checkObjects} {
+		load.run(1024, func() bool { return load.next.Load() < int64(objects) }, false)
+		b.Run(fmt.Sprint("objects=", objects), load.measureIdle)
 	}
-	var largest uint64
-	load.check(b.Context(), func(float64) { largest = max(largest, liveHeap()) })
-	b.ReportMetric(float64(int64(largest-heap)>>20), "more-heap-MiB")
+	b.Run("clients", load.measureRate)
+}
 
-	// Periods with and without a check take turns, so that a growing store and other programs slow down both.
+// measureIdle reports the memory that a check holds, and what stays afterwards.
+func (l *checkLoad) measureIdle(b *testing.B) {
+	before := liveHeap()
+	for b.Loop() {
+		l.check(b.Context(), nil)
+	}
+	var largest int64
+	l.check(b.Context(), func(float64) { largest = max(largest, liveHeap()) })
+	after := liveHeap()
+	b.ReportMetric(float64(largest-after)/(1<<20), "held-MiB")
+	b.ReportMetric(float64(after-before)/(1<<20), "kept-MiB")
+}
+
+// measureRate lets periods with and without a check take turns, so that other programs slow down both. A period with a
+// check ends when the check does.
+func (l *checkLoad) measureRate(b *testing.B) {
+	const rounds, period = 4, 5 * time.Second
 	var with, without float64
-	for range 3 {
-		end := time.Now().Add(8 * time.Second)
-		without += load.run(32, func() bool { return time.Now().Before(end) }, true)
+	for range rounds {
+		end := time.Now().Add(period)
+		without += l.run(32, func() bool { return time.Now().Before(end) }, true)
 		var checks errgroup.Group
-		checks.Go(func() error { load.check(b.Context(), nil); return nil })
-		end = time.Now().Add(9 * time.Second)
-		ticks.Sleep(b.Context(), time.Second) // om begins a check within this time
-		with += load.run(32, func() bool { return time.Now().Before(end) }, true)
+		running, ended := context.WithCancel(b.Context())
+		begun, begin := context.WithCancel(running)
+		checks.Go(func() error {
+			defer ended()
+			l.check(b.Context(), func(done float64) {
+				if done > 0 {
+					begin()
+				}
+			})
+			return nil
+		})
+		<-begun.Done()
+		end = time.Now().Add(period)
+		with += l.run(32, func() bool { return running.Err() == nil && time.Now().Before(end) }, true)
 		_ = checks.Wait() // check reports errors
 	}
-	b.ReportMetric(without/3, "pairs/s")
+	b.ReportMetric(without/rounds, "pairs/s")
 	b.ReportMetric(100*with/without, "%-of-rate")
 }
 
-func liveHeap() uint64 {
+func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
+	return int64(m.HeapAlloc)
 }
 
 type checkLoad struct {

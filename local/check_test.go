@@ -207,7 +207,7 @@ func TestCheckOnSeveralDisks(t *testing.T) {
 	tails, _ := filepath.Glob(filepath.Join(filepath.Dir(m.disk(1)), "*", "journal", "log-*"))
 	label, key := filepath.Join(m.disk(2), "label"), filepath.Join(m.disk(3), disks.SSEKey)
 	m.must(flipBit(tails[0], 30), flipBit(label, 64<<10+30), flipBit(key, 10))
-	for _, want := range [][]string{{key, label, tails[0]}, {key}} { // the check does not touch keys
+	for _, want := range [][]string{{label, tails[0], key}, nil} {
 		var got []string
 		for _, f := range runCheck(t, m.Cluster, client.CheckOptions{ReadData: true}).Findings {
 			if f.Kind == check.KindDamagedFile {
@@ -218,6 +218,22 @@ func TestCheckOnSeveralDisks(t *testing.T) {
 			t.Errorf("the check finds %q, want %q", got, want)
 		}
 	}
+}
+
+// The only om goes on, so that its metadata can still be backed up.
+func TestCheckFindsADamagedManifest(t *testing.T) {
+	t.Parallel()
+	c := start(t, Options{DataDir: t.TempDir()})
+	if err := flipBit(filepath.Join(c.DataDir(), "om", "table", "MANIFEST"), 13); err != nil {
+		t.Fatal(err)
+	}
+	for _, readData := range []bool{true, false} {
+		if r := runCheck(t, c, client.CheckOptions{ReadData: readData}); r.Passed ||
+			r.Findings[0].Kind != check.KindDamagedFile {
+			t.Errorf("the check finds %v", r)
+		}
+	}
+	backUp(t, c, t.TempDir())
 }
 
 func TestCheckFindsAnUnknownContainer(t *testing.T) {

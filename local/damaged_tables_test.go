@@ -88,6 +88,7 @@ func TestOnlyOMNamesItsBackup(t *testing.T) {
 	if found := len(keys(t, c, bucket)); found != 101 {
 		t.Errorf("%d keys after the restore", found)
 	}
+	mustPassCheck(t, c)
 }
 
 // getNeedle returns an error if the store answers with anything but 503 before ctx ends.
@@ -127,4 +128,5 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 	if m.check(); m.tables() == damaged {
 		t.Error("om goes on with the damaged tables")
 	}
+	mustPassCheck(t, m.Cluster)
 }

@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestDatanodesRestoredFromOlderCopies: the directories of datanodes are replaced by copies from
@@ -90,6 +92,15 @@ func TestDatanodesRestoredFromOlderCopies(t *testing.T) {
 	do(t, http.MethodDelete, c.Endpoint()+"/bucket/05", nil)
 	put(6, 7)
 	missing(lost[2:])
+	var named []string
+	for _, f := range runCheck(t, c, client.CheckOptions{ReadData: true}).Findings {
+		if f.Severity == ompb.Finding_ERROR {
+			named = append(named, f.Objects...)
+		}
+	}
+	if all := fmt.Sprint(named); !strings.Contains(all, "/bucket/44") || strings.Contains(all, "/bucket/04") {
+		t.Errorf("the check names %s", all)
+	}
 }
 
 // replicaBlocks returns the blocks that each datanode has.

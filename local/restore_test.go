@@ -300,4 +300,5 @@ func TestOlderCopyOfOM(t *testing.T) {
 	if got := do(t, "GET", c.Endpoint()+"/bucket/new-19", nil); string(got) != "new" {
 		t.Errorf("got %q", got)
 	}
+	mustPassCheck(t, c)
 }

@@ -112,4 +112,5 @@ func TestSecureRestore(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	mustPassCheck(t, c)
 }

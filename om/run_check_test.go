@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/table/tabletest"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -54,6 +56,8 @@ func TestCheckComparesTheOMs(t *testing.T) {
 func TestCheckReadsTheFilesOfFollowers(t *testing.T) {
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)
+		var ended atomic.Bool
+		g.configure("om3", func(c *Config) { c.Fatal = func(err error) { ended.Store(errors.Is(err, table.ErrCorrupt)) } })
 		g.form()
 		g.lead("om1")
 		g.wantFindings(true)
@@ -71,10 +75,9 @@ func TestCheckReadsTheFilesOfFollowers(t *testing.T) {
 		}
 		flip("om2", "log/votes", 20)
 		flip("om3", "table/MANIFEST", 13)
-		const manifest = "WARNING damaged-file om3: the next start cannot open the tables"
-		g.wantFindings(true, manifest, "MENDED damaged-file om2: the file of votes")
-		g.wantFindings(false, manifest)
-		flip("om3", "table/MANIFEST", 13)
-		g.wantFindings(false)
+		g.wantFindings(true, "WARNING unchecked the files of om3", "NOTE damaged-file om2: the file of votes")
+		if !ended.Load() {
+			t.Error("om3 goes on with tables that it cannot open again")
+		}
 	})
 }

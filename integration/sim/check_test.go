@@ -17,9 +17,6 @@ func (c *cluster) check() *ompb.CheckReport {
 	defer cancel()
 	report, err := c.admin.Check(ctx, client.CheckOptions{ReadData: true})
 	c.must(err)
-	report.Findings = slices.DeleteFunc(report.Findings, func(f *ompb.Finding) bool { // the tests damage files
-		return f.Kind == check.KindDamagedFile && f.Severity == ompb.Finding_MENDED
-	})
 	return report
 }
 

@@ -77,8 +77,7 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 		"file to all folders, and keep the others in a safe place; then start again", strings.Join(paths, " "))
 }
 
-// furnish is an operation that gives a disk the ListFile and the keys. A key that differs is kept under another name,
-// because it may be a new one that the operator has not put on all disks.
+// furnish is an operation that gives a disk the ListFile and the keys.
 func (s *Set) furnish(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
@@ -93,21 +92,25 @@ func (s *Set) furnish(d *Disk) error {
 		_ = d.root.Remove(NewFile) // it does no harm
 	}
 	for name, right := range s.keys {
-		own, has := d.keys[name]
-		if has && checksum(own) == checksum(right) {
-			continue
-		}
-		if has {
-			aside := fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix())
-			if err := replaceFile(d.root, aside, own); err != nil {
+		if own, has := d.keys[name]; !has || checksum(own) != checksum(right) {
+			if err := s.replaceKey(d, name, own, has); err != nil {
 				return err
 			}
-			s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).Str("kept_as", aside).
-				Msg("replaced a key that differs from that of the other disks; to change a key, change it on all disks")
-		}
-		if err := replaceFile(d.root, name, right); err != nil {
-			return err
 		}
 	}
 	return nil
+}
+
+// replaceKey is an operation that gives a disk a key. If the disk has its own, that is kept under another name, because
+// it may be a new one that the operator has not put on all disks.
+func (s *Set) replaceKey(d *Disk, name string, own []byte, has bool) error {
+	if has {
+		aside := fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix())
+		if err := replaceFile(d.root, aside, own); err != nil {
+			return err
+		}
+		s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).Str("kept_as", aside).
+			Msg("replaced a key that differs from that of the other disks; to change a key, change it on all disks")
+	}
+	return replaceFile(d.root, name, s.keys[name])
 }

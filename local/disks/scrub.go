@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Scrub implements raftnode.Journal. It compares the labels, the keys and all copies of the journal, and repairs the
-// labels and the copies.
+// Scrub implements raftnode.Journal. It compares the labels, the keys and all copies of the journal, and repairs
+// them from each other.
 func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 	s := j.set
 	var names []string
@@ -20,7 +20,7 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 		names, repairs = files.names(), append(s.scrubLabels(j.ctx), s.scrubTail(j.ctx)...)
 		return nil
 	})
-	damage = s.compareKeys(j.ctx)
+	repairs = append(repairs, s.scrubKeys(j.ctx)...)
 	for _, name := range names {
 		m, failed := j.read(func(*journal) string { return name })
 		if errors.Is(failed, errDamaged) {
@@ -32,9 +32,9 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 	}
 	for _, o := range repairs {
 		path := filepath.Join(o.Path, o.value)
-		f := &ompb.Finding{Severity: ompb.Finding_MENDED, Text: path + " was missing or damaged"}
+		f := &ompb.Finding{Severity: ompb.Finding_NOTE, Text: path + " was damaged, and is written again"}
 		if o.err != nil {
-			f.Severity, f.Text = ompb.Finding_WARNING, f.Text+", and could not be replaced: "+o.err.Error()
+			f.Severity, f.Text = ompb.Finding_WARNING, path+" is missing or damaged: "+o.err.Error()
 		}
 		damage = append(damage, f)
 	}
@@ -68,22 +68,29 @@ func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 	return repairs
 }
 
-// compareKeys reports key files that are missing or differ between the disks. It changes none, because an operator may
-// be bringing a new key to the disks.
-func (s *Set) compareKeys(ctx context.Context) (damage []*ompb.Finding) {
+// scrubKeys replaces key files that differ from the key in use, if at least half of the disks have that key. Otherwise
+// an operator may have changed the key for the next start.
+func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
+	otherThan := func(key []byte, all []outcome[[]byte]) []outcome[[]byte] {
+		return slices.DeleteFunc(slices.Clone(all), func(o outcome[[]byte]) bool {
+			return o.err == nil && checksum(o.value) == checksum(key)
+		})
+	}
 	for name, key := range s.keys {
 		all := s.readEverywhere(ctx, name)
-		differ := slices.ContainsFunc(all, func(o outcome[[]byte]) bool {
-			return o.err != nil || checksum(o.value) != checksum(all[0].value)
-		})
-		for _, o := range all {
-			if differ && (o.err != nil || checksum(o.value) != checksum(key)) {
-				text := filepath.Join(o.Path, name) + " is missing or differs from the key in use"
-				damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: text})
+		wrong := otherThan(key, all)
+		if len(wrong) == 0 || len(otherThan(wrong[0].value, all)) == 0 {
+			continue
+		}
+		for _, o := range wrong {
+			err := errors.New("most disks do not have the key that is in use")
+			if 2*len(wrong) <= len(all) {
+				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, o.err == nil) })
 			}
+			repairs = append(repairs, outcome[string]{o.Disk, name, err})
 		}
 	}
-	return damage
+	return repairs
 }
 
 // readEverywhere reads a file from all disks in use, and leaves out the disks that fail or hang meanwhile.

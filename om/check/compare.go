@@ -150,7 +150,7 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 			m.damage = resp.Damage
 		}
 		if resp.Mended != "" {
-			d.add(ompb.Finding_MENDED, KindDamagedFile, "container %d on datanode %s: %s", p.id, m.node.Id, resp.Mended)
+			d.add(ompb.Finding_NOTE, KindDamagedFile, "container %d on datanode %s: %s", p.id, m.node.Id, resp.Mended)
 		}
 		for _, b := range resp.Blocks {
 			if b.Local <= p.last {

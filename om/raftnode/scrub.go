@@ -31,8 +31,8 @@ func (n *Node) scrubLoop() {
 	}
 }
 
-// Scrub verifies the files of the table, the log and the Journal now, in half of the disk's time. Damage of rows or of
-// needed entries ends the process. Scrub returns other damage, without a kind.
+// Scrub verifies the files of the table, the log and the Journal now, in half of the disk's time. Damage of the table
+// or of needed entries ends the process. Scrub returns other damage, as a NOTE if it is repaired.
 func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	add := func(severity ompb.Finding_Severity, text string) {
 		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})
@@ -42,11 +42,16 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 		return nil, err
 	}
 	if n.logs.dropped.Load() != dropped {
-		add(ompb.Finding_MENDED, "the log had a damaged entry, which the tables do not need any more")
+		add(ompb.Finding_NOTE, "the log had a damaged entry, which the tables do not need any more")
 	}
-	if err := n.fsm.use((*table.DB).VerifyManifest); errors.Is(err, table.ErrCorrupt) {
+	switch err := n.fsm.use((*table.DB).VerifyManifest); {
+	case errors.Is(err, table.ErrCorrupt) && n.cfg.Journal == nil && len(n.cfg.Peers) <= 1:
+		// Nothing could replace the table, and a backup is possible only while this process lasts.
 		add(ompb.Finding_WARNING, "the next start cannot open the tables: "+err.Error())
-	} else if err != nil {
+	case errors.Is(err, table.ErrCorrupt):
+		n.cfg.Fatal(err)
+		return nil, err
+	case err != nil:
 		return nil, err
 	}
 	if n.cfg.Journal != nil {
@@ -56,7 +61,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	if repaired, err := n.logs.votes.scrub(); err != nil {
 		add(ompb.Finding_WARNING, "the file of votes is damaged: "+err.Error())
 	} else if repaired {
-		add(ompb.Finding_MENDED, "the file of votes was damaged, and is written again")
+		add(ompb.Finding_NOTE, "the file of votes was damaged, and is written again")
 	}
 	return damage, nil
 }
