@@ -59,5 +59,14 @@ func escapeControls(text string) string {
 	return b.String()
 }
 
-// ShellQuote quotes text as one word for a POSIX shell.
-func ShellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+// OneLine escapes all control characters, also line breaks. It is for names within messages: otherwise the writer of
+// an object could forge a line of the message.
+func OneLine(text string) string { return strings.ReplaceAll(escapeControls(text), "\n", `\n`) }
+
+// ShellQuote quotes text as one word on one line for a POSIX shell.
+func ShellQuote(text string) string {
+	if OneLine(text) != text {
+		return "$'" + OneLine(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(text)) + "'"
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -28,5 +29,19 @@ func TestJSONHasNoControlCharacters(t *testing.T) {
 	var got string
 	if err := json.Unmarshal(out.Bytes(), &got); err != nil || got != name {
 		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestNamesStayOnTheirLine(t *testing.T) {
+	const name = "it's\\n\nanother line\r"
+	if got, want := OneLine(name), `it's\n\nanother line\x0d`; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("bash is not in the PATH")
+	}
+	quoted := ShellQuote(name)
+	if out, err := exec.Command("bash", "-c", "printf %s "+quoted).Output(); string(out) != name || OneLine(quoted) != quoted {
+		t.Errorf("bash reads %q as %q, %v", quoted, out, err)
 	}
 }

@@ -690,6 +690,11 @@ func (w *town) putWhile(who, path string, meanwhile func(), header ...string) in
 
 // sendWhile sends a request, calls meanwhile before the last byte of its body, and returns the status.
 func (w *town) sendWhile(who, op, content string, meanwhile func(), header ...string) int {
+	return w.sendInTwo(who, op, content, len(content)-1, meanwhile, header...)
+}
+
+// sendInTwo is like sendWhile, but calls meanwhile after the first n bytes of the body.
+func (w *town) sendInTwo(who, op, content string, n int, meanwhile func(), header ...string) int {
 	method, path, _ := strings.Cut(op, " ")
 	body, bytes := io.Pipe()
 	r, err := http.NewRequestWithContext(w.Context(), method, w.url+path, body)
@@ -716,9 +721,9 @@ func (w *town) sendWhile(who, op, content string, meanwhile func(), header ...st
 		_ = resp.Body.Close()
 		status <- resp.StatusCode
 	}()
-	_, _ = bytes.Write([]byte(content[:len(content)-1])) // the status shows errors
+	_, _ = bytes.Write([]byte(content[:n])) // the status shows errors
 	meanwhile()
-	_, _ = bytes.Write([]byte(content[len(content)-1:]))
+	_, _ = bytes.Write([]byte(content[n:]))
 	_ = bytes.Close()
 	return <-status
 }

@@ -1,12 +1,15 @@
 package s3g_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // attach gives a user a built-in policy. The user must not have sent a request yet, because the gateway has caches.
@@ -156,4 +159,31 @@ func TestMountsCanEnterThePast(t *testing.T) {
 	}
 	w.snapshot("monday")
 	w.fails("root", "GET /bucket?prefix=.snapshot/&marker=.snapshot/monday/", "", 400, "InvalidRequest")
+}
+
+// A client chooses the names of its sessions, so it could split an attack into many small changes of many users.
+func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	api := &world{url: w.url, client: http.DefaultClient}
+	admin := w.clerk("*")
+	as := s3gtest.Signer{AccessKey: admin, Secret: w.signers[admin].secret}
+	api.done(t, as, "CreateRole", "RoleName", "app", "AssumeRolePolicyDocument",
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"`+accountARN+`"},"Action":"sts:AssumeRole"}}`)
+	api.done(t, as, "PutRolePolicy", "RoleName", "app", "PolicyName", "all", "PolicyDocument", iamPolicy("Allow", "s3:*"))
+	w.ok("root", "PUT /office", "")
+	w.ok("root", "PUT /office/one", "x")
+	w.ok("root", "PUT /office/two", "x")
+	for _, name := range []string{"one", "two"} {
+		session := api.credentials(t, as, "sts", "AssumeRole", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/app", "RoleSessionName", name)
+		r, _ := http.NewRequestWithContext(t.Context(), "DELETE", w.url+"/office/"+name, nil)
+		session.Header(r, s3gtest.SHA256(""))
+		if status, _, body := api.send(t, r); status != 204 {
+			t.Fatal(status, body)
+		}
+	}
+	all, err := w.cluster.Client().ListAccidents(t.Context(), client.S3Bucket("office"), client.UndoOptions{})
+	if err != nil || len(all) != 1 || !strings.HasPrefix(all[0].Description, "role/app deleted 2 objects") {
+		t.Errorf("%v, %v", all, err)
+	}
 }

@@ -147,3 +147,18 @@ func TestSlowArchiveEndsWithItsPermission(t *testing.T) {
 		t.Errorf("after the dismissal, the archive has gone on to %d bytes: %v", len(content), err)
 	}
 }
+
+// For its Origin, the gateway looks up the bucket before it has read the form, which says what the request is.
+func TestSlowFormIsJudgedByThePresentBucket(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket?acl", "", "X-Amz-Acl", "public-read-write")
+	status := w.sendInTwo("", "POST /bucket", formBody("x", "key", "k"), 3, func() {
+		w.ok("alice", "PUT /bucket?acl", "", "X-Amz-Acl", "private")
+		time.Sleep(1100 * time.Millisecond)
+	}, "Content-Type", formType, "Origin", "https://example.com")
+	if status != 403 {
+		t.Errorf("the form has the status %d", status)
+	}
+}

@@ -69,7 +69,7 @@ func (u *undo) choose(ctx context.Context, a cli.URI, missing error) error {
 	now := time.Now()
 	fmt.Fprintf(u.s.Out, "Deleted and overwritten in %s (it is now %s):\n", a.Bucket, now.Format("15:04 MST"))
 	for i, in := range all {
-		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, now), in.Description)
+		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, now), cli.OneLine(in.Description))
 	}
 	fmt.Fprint(u.s.Out, "Undo which? ")
 	lines := bufio.NewReader(u.s.In)
@@ -150,7 +150,7 @@ func (u *undo) hint(ctx context.Context) error {
 		if in.deleted != nil {
 			in.Description += `; see also "ozone sh bucket undelete"`
 		}
-		fmt.Fprintf(u.s.Out, "  %-18s  %s\n", dayAndTime(in.Began, time.Now()), in.Description)
+		fmt.Fprintf(u.s.Out, "  %-18s  %s\n", dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
 	}
 	return nil
 }

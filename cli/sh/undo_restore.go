@@ -42,7 +42,7 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 		o.raced++
 	case err != nil:
 		o.failed++
-		o.failure = cmp.Or(o.failure, ozerr.Wrap(ozerr.Internal, err, "%s", step.Version.Key))
+		o.failure = cmp.Or(o.failure, ozerr.Wrap(ozerr.Internal, err, "%s", cli.OneLine(step.Version.Key)))
 	default:
 		if o.undone[step.Change()]++; !step.Deletes {
 			o.bytes += uint64(step.Version.Size)
@@ -80,7 +80,7 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 			step := &steps[i]
 			if listed++; limit < 0 || listed <= limit {
 				fmt.Fprintf(u.s.Out, "  %-11s  %s  %s  %s\n", step.Change(), dayAndTime(step.Changed, now),
-					cmp.Or(step.ChangedBy, "-"), step.Version.Key)
+					cli.OneLine(cmp.Or(step.ChangedBy, "-")), cli.OneLine(step.Version.Key))
 			}
 			o.count(step, step.Refusal)
 		}
@@ -202,9 +202,9 @@ func (u *undo) summarize(o *outcome) {
 // sample returns the first key, and the number of the others.
 func sample(s client.KeySample) string {
 	if s.Count == 1 {
-		return s.First
+		return cli.OneLine(s.First)
 	}
-	return s.First + " and " + counted(s.Count-1, "other")
+	return cli.OneLine(s.First) + " and " + counted(s.Count-1, "other")
 }
 
 func refOf(b client.Bucket) client.BucketRef {

@@ -231,3 +231,33 @@ func TestVoteNeedsBothCopies(t *testing.T) {
 		}
 	}
 }
+
+// recordedFile notes the writes and the syncs of a file.
+type recordedFile struct {
+	voteFile
+	calls *[]string
+}
+
+func (f recordedFile) WriteAt(p []byte, off int64) (int, error) {
+	*f.calls = append(*f.calls, "write")
+	return f.voteFile.WriteAt(p, off)
+}
+
+func (f recordedFile) Sync() error {
+	*f.calls = append(*f.calls, "sync")
+	return f.voteFile.Sync()
+}
+
+// A power loss must neither take a vote that was sent, nor tear both copies.
+func TestEachCopyOfAVoteIsSynced(t *testing.T) {
+	v, err := openVotes(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var calls []string
+	v.file = recordedFile{v.file, &calls}
+	err = errors.Join(v.SetUint64([]byte("CurrentTerm"), 7), v.file.Close())
+	if got := strings.Join(calls, " "); err != nil || got != "write sync write sync" {
+		t.Errorf("%s, %v", got, err)
+	}
+}

@@ -79,3 +79,22 @@ func TestUndoOfAUserNamesWhatAnotherHasChangedSince(t *testing.T) {
 		t.Errorf("shared in the other order: %v", left)
 	}
 }
+
+// An upload to a deleted key removes nothing, but it is a change all the same.
+func TestUndoOfAUserNamesWhatAnotherHasCreatedAgain(t *testing.T) {
+	for _, versioning := range []string{"", enabled} {
+		m := undoMachine(t)
+		if versioning != "" {
+			m.must(setVersions("bkt", versioning))
+		}
+		m.put("bkt", "k", 1)
+		r := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState(), By: "mallory"}
+		m.must(by("mallory", remove("bkt", "k")))
+		for i, user := range []string{"accomplice", "mallory"} { // after both, the undo would return the accomplice's
+			m.putAs(user, uint64(2+i))
+			if left := m.plan(r).Shared; left.Count != 1 {
+				t.Errorf("versioning %q, after an upload of %s: shared: %v", versioning, user, left)
+			}
+		}
+	}
+}

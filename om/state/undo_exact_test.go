@@ -478,3 +478,22 @@ func TestExactUndoKeepsWhatOthersHaveUncovered(t *testing.T) {
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
 	m.wantKeys("bkt", nil, "k 1")
 }
+
+// No kind of step may touch what a client has written since the step was planned.
+func TestExactUndoLeavesWhatIsWrittenAfterThePlan(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "deleted", 1)
+	m.put("bkt", "overwritten", 2)
+	r := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState(), Exact: true}
+	m.must(remove("bkt", "deleted"))
+	m.put("bkt", "overwritten", 3)
+	m.put("bkt", "new", 4)
+	plan := m.plan(r)
+	for i, key := range []string{"deleted", "new", "overwritten"} {
+		m.put("bkt", key, uint64(5+i))
+	}
+	if m.must(restoreKeys(r.Ref, plan.Steps)); len(plan.Steps) != 3 {
+		t.Errorf("the plan has %d steps", len(plan.Steps))
+	}
+	m.wantKeys("bkt", nil, "deleted 5", "new 6", "overwritten 7")
+}

@@ -133,20 +133,29 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 	return first
 }
 
-// isShared reports whether both PlanUndo.By and another user have deleted or overwritten the key since the moment. The
-// key then keeps the other user's change. An attacker can cause that with a second identity, so the plan says it.
+// isShared reports whether both PlanUndo.By and another user have changed the key since the moment. The key then keeps
+// the other user's change. An attacker can cause that with a second identity, so the plan says it.
 func (k keyUndo) isShared() bool {
 	if k.r.By == "" {
 		return false
 	}
-	ofUser, ofOther := k.firstChange != 0, false
-	for _, name := range k.past {
-		r := k.removal(period{pastVersion: name})
-		if r == nil || r.Retagged || r.ByUndo || r.CurrentSince >= name.removed.index || name.removed.index > k.until {
-			continue
+	ofUser, ofOther, removed := k.firstChange != 0, false, false
+	note := func(user string) { ofUser, ofOther = ofUser || user == k.r.By, ofOther || user != k.r.By }
+	noteUpload := func(v *ompb.KeyInfo) { // an upload to a deleted key removes nothing
+		if removed && v != nil && !v.ByUndo && v.CurrentSince <= k.until {
+			note(writer(v))
 		}
-		ofUser, ofOther = ofUser || r.User == k.r.By, ofOther || r.User != k.r.By
 	}
+	for _, name := range k.past {
+		if p := k.read(name); wasCurrent(p.version, p.removed) {
+			noteUpload(p.version)
+			if r := k.removal(p); r != nil && !r.Retagged && !r.ByUndo && p.removed.index <= k.until {
+				note(r.User)
+				removed = true
+			}
+		}
+	}
+	noteUpload(k.cur.version)
 	return ofUser && ofOther
 }
 

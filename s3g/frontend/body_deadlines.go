@@ -41,6 +41,7 @@ type Body struct {
 // for the client. NewBody disables this. Finish reads the rest after the response instead.
 func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	if r.Body == nil || r.Body == http.NoBody || r.ContentLength == 0 {
+		r.Body = http.NoBody // in HTTP/2, a read would wait without a deadline until the client ends the stream
 		return nil
 	}
 	b := &Body{ReadCloser: r.Body, request: r, control: http.NewResponseController(w), admission: a}
@@ -49,9 +50,6 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	}
 	return b
 }
-
-// Pending reports whether the client has more to send. b may be nil.
-func (b *Body) Pending() bool { return b != nil && !b.ended }
 
 // SetUnverified marks the client as one without valid credentials. While Read waits for it, other
 // requests can use the slot and the memory of t. buffered means that the operation keeps the whole

@@ -2,6 +2,7 @@ package frontend_test
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
@@ -145,5 +146,37 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 		if status := send(alice, "PUT", "/bucket/k", strings.Repeat("x", 100<<10)); status != 200 {
 			t.Errorf("alice waits: %d", status)
 		}
+	}
+}
+
+// A client of HTTP/2 can announce an empty body and keep the stream open. No handler may wait for that client.
+func TestEmptyBodyThatNeverEnds(t *testing.T) {
+	read := make(chan error, 1)
+	url := serveTLS(t, func(a *frontend.Admission, w http.ResponseWriter, r *http.Request) {
+		a.NewBody(w, r)
+		_, err := io.ReadAll(r.Body)
+		read <- err
+	})
+	c, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	const (
+		preface  = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+		settings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+		headers  = "\x00\x00\x09\x01\x04\x00\x00\x00\x01" // nine bytes on stream 1, END_HEADERS without END_STREAM
+		fields   = "\x83\x87\x84\x41\x01x\x5c\x010"       // POST https://x/ with content-length: 0
+	)
+	if _, err := io.WriteString(c, preface+settings+headers+fields); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case err := <-read:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the handler still waits for the body")
 	}
 }

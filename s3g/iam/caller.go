@@ -30,6 +30,7 @@ type Caller struct {
 	WebIdentity string
 
 	accessKey AccessKeyDetails // of the access key that signed the request, or began the session
+	actor     string           // of a session; see Actor
 }
 
 func (c *Caller) isRoot() bool { return c.Principal != nil && c.Principal.Root }
@@ -202,6 +203,15 @@ func (c *Caller) String() string {
 	return cmp.Or(c.User, c.ARN[len(arnPrefix):])
 }
 
+// Actor returns the name under which the history of a bucket records the caller's changes: the user, the role or the
+// web identity. The name of a session is no part of it, because the client could choose a new one for each change.
+func (c *Caller) Actor() string {
+	if c.actor != "" {
+		return c.actor
+	}
+	return c.String()
+}
+
 // caller returns the caller for a user or a role. It is built once for each state.
 func (s *State) caller(i *Identity) *Caller {
 	name := string(i.Kind) + "/" + i.Name
@@ -264,6 +274,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	c, p := *base, *base.principal()
 	c.Principal, c.Temporary, c.WebIdentity = &p, true, t.WebIdentity
+	c.actor = cmp.Or(t.WebIdentity, base.String())
 	c.ConditionKeys = base.copyKeys()
 	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
 	c.ConditionKeys["aws:multifactorauthpresent"] = []string{strconv.FormatBool(false)}

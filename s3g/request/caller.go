@@ -27,7 +27,7 @@ func (r *Request) WithCaller() {
 		origin.Address = r.Client.Addr.String()
 	}
 	if name == identity.Account && r.Caller != nil {
-		origin.Actor = r.Caller.String()
+		origin.Actor = r.Caller.Actor()
 	}
 	r.Request = r.WithContext(client.WithOrigin(client.WithCaller(r.Context(), name), origin))
 }
