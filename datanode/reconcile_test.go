@@ -653,3 +653,22 @@ func TestReconcileUnhealthy(t *testing.T) {
 	r.check(1, want)
 	r.same(0, 1)
 }
+
+// om takes a successful order for proof that the replica is complete, and may then remove the source. The sources of a
+// fenced container are not asked for their lists, so only the fetches of its blocks show that a source is away.
+func TestReconcileFailsWhileTheSourceIsAway(t *testing.T) {
+	r := newRig(t, 3)
+	want := r.fill(0, true)
+	putBig(t, r.dn[2], 4, want[4])
+	r.closeContainer(0)
+	r.closeContainer(2)
+	r.stop(0)
+	r.om.mu.Lock()
+	r.om.fenced = true
+	r.om.mu.Unlock()
+	for i, kind := range map[int]string{1: "a new replica", 2: "an incomplete replica"} {
+		if f := r.reconcile(i, nil, 0); f.GetCode() != string(ozerr.Unavailable) {
+			t.Errorf("%s: %v", kind, f)
+		}
+	}
+}

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"runtime"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -48,5 +50,50 @@ func TestCommitThatAnEarlierSyncCovers(t *testing.T) {
 		if local == 1 {
 			syncing.Store(c)
 		}
+	}
+}
+
+// A sync makes durable only what was written before it began. A commit that arrives during one needs the next.
+func TestCommitDuringASyncWaitsForTheNext(t *testing.T) {
+	opt := DefaultOptions()
+	opt.MinFree = 0
+	disk := vfstest.NewFault(vfstest.NewMem(0), nil)
+	set, err := Open([]Disk{{Dir: "/d", FS: disk}}, opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer set.Close(context.Background())
+	data := []byte("content")
+	write := func(local uint64) *dnpb.WriteRequest {
+		req := &dnpb.WriteRequest{Block: &commonpb.BlockID{Container: 1, Local: local}, Crc32C: crc32c.Sum(data),
+			Commit: true, BlockLength: uint64(len(data)), BlockCrc32C: crc32c.Sum(data)}
+		if err := set.Write(t.Context(), req, data); err != nil {
+			t.Error(err)
+		}
+		return req
+	}
+	c, err := set.find(logFor(write(1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	waiting := func() int {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return len(c.committing)
+	}
+	var syncs atomic.Int32
+	var late sync.WaitGroup
+	disk.SetHook(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && syncs.Add(1) == 1 {
+			late.Go(func() { write(3) })
+			for waiting() < 2 && !t.Failed() {
+				runtime.Gosched()
+			}
+		}
+		return nil
+	})
+	write(2)
+	if late.Wait(); syncs.Load() < 2 {
+		t.Error("a block was acknowledged after a sync that had begun before the block was written")
 	}
 }
