@@ -741,3 +741,22 @@ func TestExpensivePolicy(t *testing.T) {
 	}
 	w.ok("alice", "DELETE /bucket?policy", "", "User-Agent", strings.Repeat("a", 7000))
 }
+
+// The gateway refuses some keys of a request, and om others. Each result must belong to its own key.
+func TestDeleteObjectsWithMixedResults(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket?policy", `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::bucket/denied"}}`)
+	for _, key := range []string{"denied", "deleted", "changed"} {
+		w.ok("alice", "PUT /bucket/"+key, "x")
+	}
+	doc := `<Delete><Object><Key>denied</Key></Object><Object><Key>deleted</Key></Object><Object><Key>changed</Key><ETag>"other"</ETag></Object></Delete>`
+	got := w.ok("alice", "POST /bucket?delete", doc, "Content-MD5", contentMD5(doc))
+	for _, want := range []string{
+		"<Error><Key>denied</Key><Code>AccessDenied", "<Deleted><Key>deleted</Key>", "<Error><Key>changed</Key><Code>PreconditionFailed",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %s in %s", want, got)
+		}
+	}
+}

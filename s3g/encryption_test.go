@@ -257,6 +257,9 @@ func TestEncryptedCopies(t *testing.T) {
 				t.Errorf("%s: %d %s", name, status, answer)
 				continue
 			}
+			for _, condition := range [][]string{{"If-None-Match", "*"}, {"If-Match", `"other"`}} {
+				expect(t, "PUT", url+"/"+name, "", 412, "PreconditionFailed", append(condition, header...)...)
+			}
 			checkEncryption(t, name+" copy", to, h)
 			status, h, answer = ask(t, "GET", url+"/"+name, "", to.read...)
 			if status != 200 || answer != body || h.Get("x-amz-meta-a") != "b" || h.Get("x-amz-tagging-count") != "1" {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -19,10 +20,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/local"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
 // secureCluster is a secure store and the file with its admin key.
@@ -31,6 +34,33 @@ func secureCluster(t *testing.T) (om, keyFile string) {
 	dir := t.TempDir()
 	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
 	return store.OMAddress(), filepath.Join(dir, "admin.key")
+}
+
+// A thief of a secret can create another access key, so the operator must not believe that the user is locked out.
+func TestRevocationNamesTheOtherKeys(t *testing.T) {
+	dir := t.TempDir()
+	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
+	store.Secret(t, "alice")
+	key := iam.NewAccessKey()
+	err := iam.NewDirectory(store.Client(), time.Now).Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
+		u.AccessKeys = append(u.AccessKeys, key)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin := func(args string) outcome {
+		return runNetwork(t, store.OMAddress(), append([]string{"-D", "ozone.admin.key.file=" + filepath.Join(dir, "admin.key")}, strings.Fields(args)...)...)
+	}
+	for _, args := range []string{"s3 setsecret -u alice -s long-enough", "s3 revokesecret -u alice -y", "s3 user info alice"} {
+		if r := admin(args); r.code != 0 || !strings.Contains(r.err, key.ID) || !strings.Contains(r.err, "ozone s3 user delete 'alice'") {
+			t.Errorf("%s: %s", args, r)
+		}
+	}
+	admin("s3 user delete alice -y")
+	if _, err := store.Client().StoredSecret(t.Context(), key.ID); !errors.Is(err, ozerr.UserNotFound) {
+		t.Errorf("after the advice was followed, the key has the error %v", err)
+	}
 }
 
 func TestSecrets(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,7 +35,7 @@ user's name. The user is created if it does not exist.
 
   ozone s3 getsecret -u alice
   eval "$(ozone s3 getsecret -u alice -e)"` + secretHelp,
-		RunE: onSecrets(s, func(ctx context.Context, c cli.Users) error {
+		RunE: onSecrets(s, func(ctx context.Context, c cli.Cluster) error {
 			name := cmp.Or(user, s.User)
 			secret, err := c.NewSecret(ctx, name)
 			if errors.Is(err, ozerr.SecretAlreadyShown) {
@@ -63,7 +64,7 @@ it from the first line of standard input, which keeps it out of process listings
 
   ozone s3 setsecret -u alice -s correct-horse-battery
   ozone s3 setsecret -u alice < secret.txt` + secretHelp,
-		RunE: onSecrets(s, func(ctx context.Context, c cli.Users) error {
+		RunE: onSecrets(s, func(ctx context.Context, c cli.Cluster) error {
 			if secret == "" {
 				var err error
 				if secret, err = readLine(s.In); err != nil {
@@ -75,7 +76,7 @@ it from the first line of standard input, which keeps it out of process listings
 				return err
 			}
 			printSecret(s.Out, name, secret, export)
-			return nil
+			return nameOtherKeys(ctx, s, c, name)
 		}),
 	}
 	userFlag(cmd, &user)
@@ -91,22 +92,42 @@ func newRevokeSecretCommand(s *cli.Session) *cobra.Command {
 		Use:   "revokesecret",
 		Short: "Revoke the S3 secret of a user",
 		Long: `Revoke the S3 secret of a user. Gateways reject it within 30 seconds. The user, its buckets
-and its objects remain.
+and its objects remain. So do the access keys that the user has created, which the command lists.
 
   ozone s3 revokesecret -u alice -y` + secretHelp,
-		RunE: onSecrets(s, func(ctx context.Context, c cli.Users) error {
+		RunE: onSecrets(s, func(ctx context.Context, c cli.Cluster) error {
 			name := cmp.Or(user, s.User)
 			if !yes {
 				if err := cli.Confirm(s, "the S3 secret of "+name); err != nil {
 					return err
 				}
 			}
-			return s.Done(c.RevokeSecret(ctx, name), "S3 secret revoked.\n")
+			if err := s.Done(c.RevokeSecret(ctx, name), "S3 secret revoked.\n"); err != nil {
+				return err
+			}
+			return nameOtherKeys(ctx, s, c, name)
 		}),
 	}
 	userFlag(cmd, &user)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
+}
+
+// nameOtherKeys warns if a user has access keys besides its name. A thief of the secret may have created them.
+func nameOtherKeys(ctx context.Context, s *cli.Session, c cli.Policies, name string) error {
+	all, err := c.IAM(ctx, 0)
+	for _, d := range all.Documents {
+		if d.Name != "user/"+name || len(d.Keys) == 0 {
+			continue
+		}
+		fmt.Fprintf(s.Err, "Warning: %s has other access keys, which do not depend on its secret:\n", name)
+		for _, k := range d.Keys {
+			fmt.Fprintf(s.Err, "  %s, created at %s\n", k.ID, k.Created.UTC().Format(time.RFC3339))
+		}
+		fmt.Fprintf(s.Err, "Delete them in the web console, or delete all with: ozone s3 user delete %s\n",
+			cli.ShellQuote(name))
+	}
+	return err
 }
 
 func userFlag(cmd *cobra.Command, user *string) {
@@ -137,9 +158,9 @@ func printSecret(w io.Writer, name, secret string, export bool) {
 
 // onSecrets returns the RunE of a command that manages secrets. If the store is open, the command prints Ozone's
 // message and succeeds. Scripts that set up both modes rely on it.
-func onSecrets(s *cli.Session, f func(context.Context, cli.Users) error) func(*cobra.Command, []string) error {
+func onSecrets(s *cli.Session, f func(context.Context, cli.Cluster) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		err := s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error { return f(ctx, c) })
+		err := s.WithCluster(cmd.Context(), "", f)
 		if !isOpenMode(s, err) {
 			return err
 		}

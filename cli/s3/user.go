@@ -143,7 +143,7 @@ func newUserInfoCommand(s *cli.Session) *cobra.Command {
 				return cli.PrintJSON(s.Out, userJSONOf(u))
 			}
 			printUser(s.Out, u)
-			return nil
+			return nameOtherKeys(ctx, s, c, u.Name)
 		}),
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")

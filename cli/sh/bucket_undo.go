@@ -15,9 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-const undoHelp = `Keys that were created since then stay, and lock files and temporary keys stay away. --exact makes the
-bucket equal to the moment instead. An undo prints the command that takes it back. If it is
-interrupted, run it again.
+const undoHelp = `Keys that were created since then stay, and lock files and temporary keys stay away. --exact gives the
+bucket exactly the keys and contents of the moment instead. Tags, ACLs and settings are not undone. An
+undo prints the command that takes it back. If it is interrupted, run it again.
 
 ` + momentHelp
 

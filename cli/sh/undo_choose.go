@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // incident is something that can be undone: an accident in a bucket, or the deletion of a bucket.
@@ -70,6 +71,9 @@ func (u *undo) choose(ctx context.Context, a cli.URI, missing error) error {
 	fmt.Fprintf(u.s.Out, "Deleted and overwritten in %s (it is now %s):\n", a.Bucket, now.Format("15:04 MST"))
 	for i, in := range all {
 		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, now), cli.OneLine(in.Description))
+	}
+	if len(all) >= ompb.LatestAccidents+ompb.LargestAccidents { // an attacker can cause many, to hide one
+		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes. With --at and --dry-run, you see all.")
 	}
 	fmt.Fprint(u.s.Out, "Undo which? ")
 	lines := bufio.NewReader(u.s.In)

@@ -15,8 +15,7 @@ import (
 
 const (
 	accidentPause = time.Minute // the longest pause between two changes of an accident
-	// A list has up to maxAccidents while it is made. In the end it has the latest ones, and the largest of the others.
-	maxAccidents, latestAccidents, largestAccidents = 200, 5, 10
+	maxAccidents  = 200         // in a list, while it is made
 )
 
 func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
@@ -52,7 +51,7 @@ func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.Accid
 		}
 		list.Next = append(append(list.Next[:0], row...), 0)
 	}
-	forgetSmallAccidents(list, latestAccidents+largestAccidents, latestAccidents)
+	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents, ompb.LatestAccidents)
 }
 
 // addToAccident adds a removal at a raft index to the oldest accident that it fits, or begins a new one. A version that

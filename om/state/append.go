@@ -50,9 +50,9 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 // checkAppend checks that the bytes of r can be added to k, which is nil if the key does not exist.
 func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 	switch size := k.GetSize(); {
-	case b.Versioning == enabled || k.GetVersionId() != "":
+	case b.Versioning != "":
 		return ozerr.New(ozerr.NotSupported,
-			"Versions never change, so nothing can be appended to objects in a bucket with versioning.")
+			"Versions never change, so nothing can be appended to objects in a bucket that has had versioning.")
 	case r.GetWriteOffset() != size:
 		return ozerr.New(ozerr.InvalidWriteOffset, "the key has %d bytes, but the offset is %d",
 			size, r.GetWriteOffset())

@@ -99,9 +99,8 @@ func TestAppendRefused(t *testing.T) {
 	m.wants(appendAt("bkt", "k", 15, block(3, 1)), ozerr.NotSupported)
 	m.wants(appendAt("bkt", "new", 0, block(3, 1)), ozerr.NotSupported)
 	m.must(setVersions("bkt", suspended))
-	m.must(remove("bkt", "k"))
-	m.must(appendAt("bkt", "k", 0, block(3, 1))) // a new null version
-	m.must(appendAt("bkt", "k", 1, block(4, 1)))
+	// The deletion of newer versions could make an old one current. No undo would cut an append off that version.
+	m.wants(appendAt("bkt", "k", 15, block(3, 1)), ozerr.NotSupported)
 }
 
 // The bytes of an append are encrypted with the data key of the object.

@@ -163,7 +163,7 @@ func (h *history) appendKey() {
 	want := h.expect(name, "")
 	switch {
 	case want != "":
-	case b.versioning == enabled || cur != nil && cur.id != "":
+	case b.versioning != "":
 		want = ozerr.NotSupported
 	case rapid.IntRange(0, 3).Draw(h.T, "wrong offset") == 0:
 		offset, want = offset+1, ozerr.InvalidWriteOffset

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -168,7 +169,7 @@ func (s *scribbler) forge(v *ompb.KeyInfo) {
 	}
 }
 
-// An old null version becomes current again, gets an append, and is deleted. It keeps its age and its place.
+// An old null version becomes current again and is deleted. It keeps its content, its age and its place.
 func TestAppendToAnUncoveredVersion(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "k", 1)
@@ -178,10 +179,10 @@ func TestAppendToAnUncoveredVersion(t *testing.T) {
 	at, young := m.thisState(), m.index+1
 	m.must(setVersions("bkt", suspended))
 	m.removed(removeVersion("bkt", "k", second.VersionId))
-	m.must(appendAt("bkt", "k", 1, block(3, 30)))
+	m.wants(appendAt("bkt", "k", 1, block(3, 30)), ozerr.NotSupported)
 	m.removed(removeVersion("bkt", "k", nullVersion))
 	m.thin("bkt", young)
-	m.wantFreed(3)
+	m.wantFreed()
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true})
 	m.wantKeys("bkt", nil, "k 2")
 	if v := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; v.Size != 1 {

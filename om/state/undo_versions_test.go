@@ -36,10 +36,10 @@ func TestUndoPutsBackTheLongestCopyOfAVersion(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "k", 1)
 	short := m.thisState()
-	m.must(setVersions("bkt", enabled))
-	m.removed(removeVersion("bkt", "k", m.putAs("app", 2)))
-	m.must(setVersions("bkt", suspended))
+	m.must(createSnapshot("bkt", "s")) // keeps the old tags, in a copy of the version
+	m.must(ompb.New(&ompb.SetKeyTags{Ref: ref("bkt"), Key: "k", Tags: map[string]string{"a": "b"}}))
 	m.must(appendAt("bkt", "k", 1, block(3, 30)))
+	m.must(setVersions("bkt", enabled))
 	m.removed(removeVersion("bkt", "k", nullVersion))
 	for range 2 {
 		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: short})

@@ -8,6 +8,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
+// A complete AccidentList has at most so many of the latest accidents, and so many of the largest of the others.
+const LatestAccidents, LargestAccidents = 5, 10
+
 // LifecycleActor is the user whom the history names for what om deletes because it has expired.
 const LifecycleActor = "lifecycle rules"
 

@@ -3,6 +3,7 @@ package replication_test
 import (
 	"io"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -230,6 +231,42 @@ func TestSitesWithDifferentClocks(t *testing.T) {
 				slow.remove(v.Key, v.VersionID)
 			}
 			wantSameOrder(slow, fast)
+		})
+	}
+}
+
+// The changes of a version that wait together are sent as one, which must not lose the deletion.
+func TestChangeAndDeletionThatWaitTogether(t *testing.T) {
+	t.Parallel()
+	for name, versions := range map[string]bool{"versions": true, "objects": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			from, to := ozone(t).create(versions), ozone(t).create(versions)
+			l := linkTo(to)
+			from.replicateTo(l.url)
+			from.settle(0)
+			ids := map[string]string{}
+			for i := range 20 { // the sender takes some of the first changes before the deletion has happened
+				key := strconv.Itoa(i)
+				ids[key] = from.put(key, "sent")
+			}
+			from.settle(0)
+			l.set(func() { l.down = true })
+			for key, id := range ids {
+				if versions {
+					from.tag(key, id, map[string]string{"a": "b"})
+					from.tag(key, id, map[string]string{"a": "c"})
+				} else {
+					from.put(key, "second")
+					from.put(key, "third")
+				}
+				from.remove(key, id)
+			}
+			l.set(func() { l.down = false })
+			from.settle(0)
+			if left := to.contents(versions); len(left) > 0 {
+				t.Errorf("the target still has %q", left)
+			}
 		})
 	}
 }
