@@ -73,7 +73,7 @@ func (u *undo) choose(ctx context.Context, a cli.URI, missing error) error {
 		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, now), cli.OneLine(in.Description))
 	}
 	if len(all) >= ompb.LatestAccidents+ompb.LargestAccidents { // an attacker can cause many, to hide one
-		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes. With --at and --dry-run, you see all.")
+		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes; --at with --dry-run lists all.")
 	}
 	fmt.Fprint(u.s.Out, "Undo which? ")
 	lines := bufio.NewReader(u.s.In)
