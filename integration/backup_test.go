@@ -164,6 +164,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	admin.run("backup resume")
 	admin.awaitOutput("backup list "+usb, "of the store that was restored")
 	admin.refuses("backup forget", "still runs")
+	admin.awaitPassedCheck()
 	store.kill()
 
 	packs, _ := filepath.Glob(usb + "/packs/*/*")
@@ -182,6 +183,9 @@ func TestFireOnOneMachine(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "some objects cannot be read")
 	})
+	if out, _ := admin.try("admin check"); !containsAll(out, []string{"ERROR lost-blocks", "/s3alice/photos/"}) {
+		t.Errorf("the check finds:\n%s", out)
+	}
 }
 
 // TestFireInACluster loses a secure cluster with three oms, and restores it from a bucket with object lock onto
@@ -225,6 +229,7 @@ func TestFireInACluster(t *testing.T) {
 	p.check(restored.Endpoints[1])
 	admin.awaitOutput("backup wait", "All objects are on the disks")
 	p.check(restored.Endpoint)
+	admin.awaitPassedCheck()
 }
 
 // TestReplicaIsUncheckedAfterARestore restores an object that the original has deleted at its replica. Both
@@ -280,6 +285,7 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 	admin.run("replicate wait photos")
 	admin.run("replicate ls photos", "up to date")
 	want("COMPLETED", http.StatusOK)
+	admin.awaitPassedCheck()
 }
 
 // TestHiddenAndForgedPoints uses a stolen key of the backup's bucket, which is in the real MinIO if that is installed.

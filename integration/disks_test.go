@@ -93,6 +93,7 @@ func TestSeveralDisks(t *testing.T) {
 		admin.run("admin om restore " + dir + "/backup --to " + dir + "/restored")
 		admin.run("admin disk recover --yes --metadata " + dir + "/restored " + dir + "/disk{2...5}")
 	})
+	newOperator(t, "--om", store.om).awaitPassedCheck()
 }
 
 // waitWhole waits until four disks work, and until the datanode of a replaced disk is forgotten, because everything

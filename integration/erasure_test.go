@@ -266,9 +266,10 @@ func TestErasureCoding(t *testing.T) {
 			step.do(t)
 			c.stored.verify(t, c.s3)
 		}) {
-			break
+			return
 		}
 	}
+	operatorOf(t, c.Cluster).awaitPassedCheck()
 }
 
 const (

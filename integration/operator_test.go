@@ -30,6 +30,18 @@ func operatorOf(t *testing.T, c *Cluster) operator {
 	return newOperator(t, flags...)
 }
 
+// awaitPassedCheck waits until the check passes. Repairs may still be running, but nothing may contradict anything.
+func (o operator) awaitPassedCheck() {
+	o.t.Helper()
+	o.await("the check passes", func() bool {
+		out, err := o.try("admin check --read-data")
+		if strings.Contains(out, "ERROR") || strings.Contains(out, "MENDED") {
+			o.t.Fatalf("the check finds:\n%s", out)
+		}
+		return err == nil
+	})
+}
+
 // try runs a command, whose words are separated by spaces, and returns its standard output.
 func (o operator) try(command string) (string, error) {
 	ctx, cancel := context.WithTimeout(o.t.Context(), requestTimeout)

@@ -57,6 +57,7 @@ func TestTwoOfThreeOMsAreLost(t *testing.T) {
 	}
 	waitVoters(t, c, 3)
 	mustPut(t, s3, "/recovered/three", body)
+	operatorOf(t, c).awaitPassedCheck()
 
 	// One of the lost oms is found, and started with its old directory.
 	found := lost[0]
@@ -113,6 +114,7 @@ func TestEveryOMIsLost(t *testing.T) {
 	if status, _, err := s3.get("/restored/unknown"); err != nil || status != http.StatusNotFound {
 		t.Errorf("an object that the backup does not know: status %d, %v", status, err)
 	}
+	operatorOf(t, c).awaitPassedCheck()
 }
 
 // adopt runs "ozone admin om adopt" as soon as the recovered om leads.

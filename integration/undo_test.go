@@ -182,6 +182,7 @@ func TestHistory(t *testing.T) {
 	m.fails("sh bucket undo /s3v/photos --at monday", "were purged") // it restores a, but cannot bring b back
 	mustGet(t, s3, "/photos/a", []byte("first"))
 	m.fails("sh bucket delete -r -y /s3v/photos", "has 1 snapshot")
+	operatorOf(t, c).awaitPassedCheck()
 }
 
 // TestKilledUndoIsCompleted kills the command and the store in the middle of an undo of 100,000 keys.

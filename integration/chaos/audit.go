@@ -165,8 +165,7 @@ func (r *run) dropUploads(ctx context.Context) error {
 	}
 }
 
-// settled waits until the datanodes have every block on all its replicas and nothing else. Then it
-// reads every replica.
+// settled waits until the datanodes have every block on all its replicas and nothing else.
 func (r *run) settled(ctx context.Context) error {
 	began := time.Now()
 	for {
@@ -185,14 +184,11 @@ func (r *run) settled(ctx context.Context) error {
 		r.sleep(200 * time.Millisecond)
 	}
 	r.report.LongestSettle = time.Since(began)
-	c, err := r.storage.look(ctx, true)
+	c, err := r.storage.look(ctx, false)
 	if err != nil {
-		return fmt.Errorf("read every replica: %w", err)
+		return fmt.Errorf("list every replica: %w", err)
 	}
-	for _, s := range sample(c.bad) {
-		r.violate("%s", s)
-	}
-	r.report.Stored = fmt.Sprintf("%d blocks of %d bytes in %d containers (%d encoded), %d replicas read, settled in %v",
+	r.report.Stored = fmt.Sprintf("%d blocks of %d bytes in %d containers (%d encoded), %d replicas, settled in %v",
 		c.blocks, c.bytes, c.containers, c.encoded, c.replicas, r.report.LongestSettle.Round(time.Millisecond))
 	return nil
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// storage compares what om knows about each block with what the datanodes have, without S3.
+// storage watches whether the store has healed and has freed its space. Unlike the check of the store, which gives the
+// final verdict, it asks for no repair, so the store has to find all damage by itself.
 type storage struct {
 	om    *omclient.Client
 	nodes *dnclient.Pool
@@ -210,19 +211,15 @@ func (s *storage) compare(ctx context.Context, out *copies, container uint64, n 
 			continue
 		}
 		out.replicas++
-		why := ""
-		switch {
-		case b.Length != want.Length || want.HasCrc && b.Crc32C != want.Crc32C:
-			why = fmt.Sprintf("has %d bytes, checksum %08x", b.Length, b.Crc32C)
-		case read:
-			var err error
-			if why, err = s.read(ctx, n, container, want); err != nil {
+		if b.Length != want.Length || want.HasCrc && b.Crc32C != want.Crc32C {
+			out.bad = append(out.bad, fmt.Sprintf("block %d/%d of %d bytes, checksum %08x: %s has %d bytes, checksum %08x",
+				container, local, want.Length, want.Crc32C, n.Address, b.Length, b.Crc32C))
+			continue
+		}
+		if read {
+			if err := s.read(ctx, out, n, container, 0, b); err != nil {
 				return err
 			}
-		}
-		if why != "" {
-			out.bad = append(out.bad, fmt.Sprintf("block %d/%d of %d bytes, checksum %08x: %s %s", container, local, want.Length, want.Crc32C, n.Address, why))
-			continue
 		}
 		good[local]++
 	}
@@ -283,41 +280,27 @@ func (s *storage) stored(ctx context.Context, n *commonpb.Node, container uint64
 	}
 }
 
-// read reads a block from one datanode and returns what is wrong with it, or "".
-func (s *storage) read(ctx context.Context, n *commonpb.Node, container uint64, b *ompb.ContainerBlock) (string, error) {
+// read reads a block or a piece from one datanode, and notes it as bad unless it matches the listed checksum.
+func (s *storage) read(ctx context.Context, out *copies, n *commonpb.Node, container uint64, shard dnpb.Shard, b *dnpb.StoredBlock) error {
 	const step = 1 << 20
-	var sum uint32
-	for off := uint64(0); off < b.Length; off += step {
-		length := min(step, b.Length-off)
-		payload, why, err := s.readRange(ctx, n, &commonpb.BlockID{Container: container, Local: b.Local}, 0, off, length)
-		if why != "" || err != nil {
-			return why, err
-		}
+	token, err := s.token(ctx, container)
+	if err != nil {
+		return err
+	}
+	id, sum := &commonpb.BlockID{Container: container, Local: b.Local}, uint32(0)
+	for off := uint64(0); off < b.Length && err == nil; off += step {
+		var payload []byte
+		req := &dnpb.ReadRequest{Block: id, Shard: uint32(shard), Offset: off, Length: min(step, b.Length-off), Token: token}
+		_, payload, err = s.nodes.Node(n).Read(ctx, req, nil)
 		sum = crc32c.Update(sum, payload)
 	}
-	if b.HasCrc && sum != b.Crc32C {
-		return fmt.Sprintf("gives bytes of checksum %08x", sum), nil
+	if code := ozerr.CodeOf(err); code == ozerr.Unavailable || code == ozerr.Timeout {
+		return err
 	}
-	return "", nil
-}
-
-// readRange returns at least length bytes of a block or piece from a multiple of the checksum unit on, or why not.
-func (s *storage) readRange(ctx context.Context, n *commonpb.Node, id *commonpb.BlockID, shard dnpb.Shard,
-	off, length uint64) (payload []byte, why string, err error) {
-	token, err := s.token(ctx, id.Container)
-	if err != nil {
-		return nil, "", err
+	if err != nil || sum != b.Crc32C {
+		out.bad = append(out.bad, fmt.Sprintf("block %d/%d with checksum %08x: %s gives %08x, %v", container, b.Local, b.Crc32C, n.Address, sum, err))
 	}
-	_, payload, err = s.nodes.Node(n).Read(ctx, &dnpb.ReadRequest{Block: id, Shard: uint32(shard), Offset: off, Length: length, Token: token}, nil)
-	switch code := ozerr.CodeOf(err); {
-	case code == ozerr.Unavailable || code == ozerr.Timeout:
-		return nil, "", err
-	case err != nil:
-		return nil, "can't give it: " + err.Error(), nil
-	case uint64(len(payload)) < length:
-		return nil, fmt.Sprintf("gives %d bytes for %d", len(payload), length), nil
-	}
-	return payload, "", nil
+	return nil
 }
 
 // sample returns the first few entries of a list, for messages.

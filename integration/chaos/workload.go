@@ -46,18 +46,14 @@ func (w *Workload) Redundant(ctx context.Context) error {
 	return err
 }
 
-// Audit reads every key that the clients have written, and every replica of every block. Run must have returned, and
-// the cluster must be Redundant. It returns a summary of the run.
+// Audit reads every key that the clients have written. Run must have returned. It returns a summary of the run.
 func (w *Workload) Audit(ctx context.Context) (string, error) {
 	if _, err := w.run.readAll(ctx); err != nil {
 		return "", err
 	}
-	c, err := w.run.storage.look(ctx, true)
+	c, err := w.run.storage.look(ctx, false)
 	if err != nil {
-		return "", fmt.Errorf("read every replica: %w", err)
-	}
-	for _, s := range sample(c.bad) {
-		w.run.violate("%s", s)
+		return "", fmt.Errorf("list every replica: %w", err)
 	}
 	return fmt.Sprintf("%d requests acknowledged, %d blocks in %d containers (%d encoded)",
 		w.run.counted(), c.blocks, c.containers, c.encoded), nil

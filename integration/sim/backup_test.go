@@ -580,6 +580,7 @@ func TestRestoreOfLostContainerEnds(t *testing.T) {
 			return nil
 		})
 		c.awaitProblem(2*time.Minute, "1 object cannot be read")
+		c.wantSoundMetadata()
 	})
 }
 
@@ -660,6 +661,7 @@ func TestResumeWithADamagedPack(t *testing.T) {
 		time.Sleep(70 * time.Second) // a round is due
 		c.start("dn1")
 		c.awaitProblem(3*time.Minute, "could not be read")
+		c.wantSoundMetadata()
 		status, err := c.admin.Status(c.ctx())
 		if _, now := v.points(); err != nil || !status.Jobs[0].Complete.IsZero() || len(now) != len(points) {
 			t.Fatalf("%d points, then %d: %+v, %v", len(points), len(now), status.Jobs, err)
@@ -725,6 +727,7 @@ func TestLossIsKnownAfterARestart(t *testing.T) {
 				t.Fatalf("after a restart of %v, %d objects are missing, want 1", restarted, missing)
 			}
 		}
+		c.wantSoundMetadata()
 	})
 }
 

@@ -344,6 +344,7 @@ func TestRestoreWithoutData(t *testing.T) {
 		if c.must(err); len(nodes) != 1 || nodes[0].Health != "HEALTHY" {
 			c.t.Errorf("the datanodes are %+v", nodes)
 		}
+		c.wantSoundStore()
 	})
 }
 
