@@ -29,7 +29,7 @@ export async function overviewPage(app, _, signal) {
 
 function summary({ Problems: problems, Copies: copies, CopyBytes: bytes, CheckPassed: checked }) {
   const passed = new Date(checked);
-  const check = h('p', { class: 'dim' }, passed.getFullYear() > 1970 ? `The last check of the store passed on ${passed.toLocaleString()}.`
+  const check = h('p', { class: 'dim' }, passed.getFullYear() > 1970 ? `The store last passed a check on ${passed.toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })}.`
     : 'No check of the store has passed yet.');
   const repairs = copies > 0 && h('p', { class: 'dim' }, `${count(copies, 'container')} being copied or repaired (${size(bytes)}).`);
   if (!problems?.length) {
