@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/backup"
 )
 
@@ -128,5 +129,7 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 	if m.check(); m.tables() == damaged {
 		t.Error("om goes on with the damaged tables")
 	}
-	mustPassCheck(t, m.Cluster)
+	eventually(t, "the check passes", func() bool {
+		return runCheck(t, m.Cluster, client.CheckOptions{ReadData: true}).Passed
+	})
 }

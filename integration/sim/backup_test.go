@@ -629,6 +629,7 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 					t.Fatalf("%v, %v", status.Problems, err)
 				}
 				c.wantContents(c.contents(), want)
+				c.wantSoundMetadata()
 			})
 		})
 	}
