@@ -2,6 +2,7 @@ package repair
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -127,5 +128,17 @@ func TestRestoredMetadataWithOneOldShard(t *testing.T) {
 	c.listed[1] &^= 1 << 5 // cluster.setShards allows no switch to replicas that lack blocks
 	if err := c.repl.round(t.Context(), c.now); err != nil || c.log[1].Encoding != nil {
 		t.Errorf("the replicas are not used: %v\n%s", err, c.describe())
+	}
+}
+
+// All writes into the container have failed, so a conversion would write empty shards, which datanodes remove at once.
+func TestShardsWithoutAListedBlockAreNotConvertedForEver(t *testing.T) {
+	c := encoded(t, "abcde", rs22, 1)
+	c.listed[1], c.log[1].Fenced = 0, true
+	c.setScheme(rs32)
+	c.cfg.CheckInterval = 10 * time.Minute
+	c.elect()
+	if c.pass(30 * time.Minute); slices.ContainsFunc(c.disks, func(d *disk) bool { return d.used() > 0 }) {
+		t.Errorf("the unlisted blocks stay, after the orders %v: %s", c.given, c.describe())
 	}
 }

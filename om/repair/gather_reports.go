@@ -88,7 +88,10 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 	} else {
 		s.describeReplicated(&c, listed)
 	}
-	c.Goal = s.goal(&c)
+	// Without a listed block, a conversion would never get a result, and would keep the check from removing the others.
+	if c.Goal = s.goal(&c); info.Fenced && c.Goal.Scheme != c.Scheme() && !listed() {
+		c.Goal.Scheme = c.Scheme()
+	}
 	return c
 }
 
