@@ -38,17 +38,15 @@ func BenchmarkCheck(b *testing.B) {
 	b.Run("clients", load.measureRate)
 }
 
-// measureIdle reports the memory that a check holds, and what stays afterwards.
+// measureIdle reports the memory that a check holds, and how far the heap has moved meanwhile for other reasons.
 func (l *checkLoad) measureIdle(b *testing.B) {
-	before := liveHeap()
 	for b.Loop() {
 		l.check(b.Context(), nil)
 	}
-	var largest int64
+	before, largest := liveHeap(), int64(0)
 	l.check(b.Context(), func(float64) { largest = max(largest, liveHeap()) })
-	after := liveHeap()
-	b.ReportMetric(float64(largest-after)/(1<<20), "held-MiB")
-	b.ReportMetric(float64(after-before)/(1<<20), "kept-MiB")
+	b.ReportMetric(float64(largest-before)/(1<<20), "held-MiB")
+	b.ReportMetric(float64(liveHeap()-before)/(1<<20), "drift-MiB")
 }
 
 // measureRate lets periods with and without a check take turns, so that other programs slow down both. A period with a
