@@ -29,6 +29,7 @@ var (
 	rounds    = flag.Int("faults.rounds", math.MaxInt, "TestEveryFault ends after so many faults of each kind")
 	part      = flag.Uint("faults.part", 0, "the part of the faults that TestEveryFault tries, from 0")
 	parts     = flag.Uint("faults.of", 1, "number of parts")
+	brief     = flag.Bool("faults.brief", false, "trials leave out the steps that their fault does not need")
 )
 
 // binDir is the directory for the compiled programs.

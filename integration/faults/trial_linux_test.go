@@ -42,6 +42,9 @@ type trial struct {
 
 // newTrial prepares the store of a trial, and removes it at the end of the test.
 func newTrial(t *testing.T, l layout, f fault) *trial {
+	if *brief && f != (fault{}) {
+		l = l.brief(f)
+	}
 	root, err := filepath.EvalSymlinks(testenv.FastTempDir(t))
 	tr := &trial{T: t, layout: l, bin: programs(t), injector: newInjector(root, f)}
 	tr.must(err)

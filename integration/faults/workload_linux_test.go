@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/integration"
@@ -55,6 +57,20 @@ func layouts() []layout {
 			steps: []step{create, {"lead", (*trial).lead}, churn, crash, restart, {"rebuild", (*trial).wipeOM},
 				{"send", (*trial).sendSnapshot}}},
 	}
+}
+
+// brief returns the layout with only the steps that lead to a fault, and a crash afterwards, which shows what the fault
+// has left on the disk. A fault for good is followed by a restart anyway.
+func (l layout) brief(f fault) layout {
+	at := slices.IndexFunc(l.steps, func(s step) bool { return s.name == f.step })
+	needsChurn := regexp.MustCompile(`\.sst|base`).MatchString(f.file)
+	l.steps = slices.DeleteFunc(slices.Clone(l.steps[:at+1]), func(s step) bool {
+		return !(s.name == f.step || s.name == "create" || s.name == "lead" || (s.name == "churn" && needsChurn))
+	})
+	if !f.forGood {
+		l.steps = append(l.steps, step{"last", (*trial).crash})
+	}
+	return l
 }
 
 // settings make files small and waits short, so that little work reaches compactions, checkpoints and repairs.
@@ -108,11 +124,7 @@ func (t *trial) takeLeadership() {
 }
 
 // churn writes so much metadata that om compacts its tables, and that its journal gets a base or its log is shortened.
-// A fault in a datanode's file in another step has no need for that.
 func (t *trial) churn() {
-	if f := t.injector.fault; strings.HasPrefix(f.file, "datanode-") && f.step != t.injector.step {
-		return
-	}
 	for i := range 100 {
 		cors := corsWith(fmt.Sprintf("http://%d.%s", i, strings.Repeat("x", 63_000)))
 		t.insist(func() error { return t.client.write(corsPath, cors) })
