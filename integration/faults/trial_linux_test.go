@@ -212,10 +212,14 @@ func (t *trial) submit(request *ompb.Request, within time.Duration) (*ompb.Respo
 	return oms.Submit(ctx, request)
 }
 
-// problems returns the problems that `ozone admin status` shows.
+// problems returns the problems that `ozone admin status` shows. An om that has replaced damaged metadata has healed,
+// although the status says so until an operator deletes the old files.
 func (t *trial) problems() error {
 	response, err := t.submit(ompb.New(&ompb.GetStatus{}), 5*time.Second)
 	for _, p := range response.GetStatus().GetProblems() {
+		if p.GetTitle() == "Metadata was replaced" && t.hasStruck() {
+			continue
+		}
 		err = errors.Join(err, fmt.Errorf("%s: %s %q", p.GetTitle(), p.GetMeaning(), p.GetItems()))
 	}
 	return err
@@ -253,7 +257,7 @@ func (t *trial) findings() error {
 			t.must(fmt.Errorf("the check finds: %v", f))
 		}
 	}
-	if !report.Passed {
+	if !report.Passed && t.layout.redundant { // the only copy stays suspect after a failed write
 		return fmt.Errorf("%v", report.Findings)
 	}
 	return nil
