@@ -3,6 +3,7 @@ package faults
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -83,7 +84,7 @@ type injector struct {
 }
 
 func newInjector(root string, f fault) *injector {
-	varying := regexp.MustCompile(`tables-\w+|[0-9a-f]{16,}|\d+`)
+	varying := regexp.MustCompile(`tables-\w+|/\w+\.ozbackup|[0-9a-f]{16,}|\d+`)
 	return &injector{root: root, fault: f, varying: varying, seen: map[site]usage{}}
 }
 
@@ -97,6 +98,8 @@ func (in *injector) classify(path string) (disk, file string) {
 	return disk, in.varying.ReplaceAllStringFunc(filepath.Clean(file), func(part string) string {
 		if strings.HasPrefix(part, "tables-") {
 			return "tables"
+		} else if strings.HasSuffix(part, ".ozbackup") {
+			return "/N.ozbackup"
 		}
 		return "N"
 	})
@@ -154,6 +157,9 @@ func (in *injector) repair() {
 // offerFlips notes the kinds of files on the disks that match a pattern. If the fault is a flip in this step, it strikes
 // the file of its kind that has the most bytes on the disk.
 func (in *injector) offerFlips(pattern string) error {
+	if in.fault != (fault{}) && (in.fault.call != flip || in.fault.step != in.step) {
+		return nil
+	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	victim, most := "", int64(-1)
@@ -161,7 +167,7 @@ func (in *injector) offerFlips(pattern string) error {
 		var info unix.Stat_t
 		disk, file := in.classify(path)
 		if matches, _ := filepath.Match(pattern, disk); !matches || strings.HasSuffix(file, ".tmp") ||
-			unix.Stat(path, &info) != nil || info.Mode&unix.S_IFREG == 0 || info.Size == 0 {
+			unix.Stat(path, &info) != nil || info.Mode&unix.S_IFREG == 0 || len(flippable(path)) == 0 {
 			return nil
 		}
 		at := site{in.step, file, flip}
@@ -181,20 +187,30 @@ func (in *injector) offerFlips(pattern string) error {
 	return err
 }
 
-// flipBit flips a bit at one of flipPlaces, not counting the zeros at the end of the file, which may be gone.
+// flippable returns the start of a file without the zeros at its end, which may be gone. It is empty if the file is.
+func flippable(path string) []byte {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	content, _ := io.ReadAll(io.LimitReader(f, 4<<20)) // most files are shorter
+	return bytes.TrimRight(content, "\x00")
+}
+
+// flipBit flips a bit at one of flipPlaces.
 func flipBit(path string, place int) (flipped bool, err error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	content := flippable(path)
+	if len(content) == 0 {
+		return false, nil
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if os.IsNotExist(err) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
 	defer f.Close()
-	content := make([]byte, 4<<20)
-	n, _ := f.ReadAt(content, 0) // most files are shorter
-	if content = bytes.TrimRight(content[:n], "\x00"); len(content) == 0 {
-		return false, nil
-	}
 	at := (len(content) - 1) * (place - 1) / (flipPlaces - 1)
 	_, err = f.WriteAt([]byte{content[at] ^ 1<<(place%8)}, int64(at))
 	return err == nil, err

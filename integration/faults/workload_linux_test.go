@@ -63,7 +63,7 @@ func layouts() []layout {
 // has left on the disk. A fault for good is followed by a restart anyway.
 func (l layout) brief(f fault) layout {
 	at := slices.IndexFunc(l.steps, func(s step) bool { return s.name == f.step })
-	needsChurn := regexp.MustCompile(`\.sst|base`).MatchString(f.file)
+	needsChurn := regexp.MustCompile(`\.sst|base|om-backup`).MatchString(f.file)
 	l.steps = slices.DeleteFunc(slices.Clone(l.steps[:at+1]), func(s step) bool {
 		return !(s.name == f.step || s.name == "create" || s.name == "lead" || (s.name == "churn" && needsChurn))
 	})
