@@ -48,13 +48,15 @@ func newPlan(all, done []fault) *plan {
 	return p
 }
 
-// rank puts the first calls of a step first, because they are the most certain to be made, and the store's very first
-// start last, because it has nothing to lose.
+// rank puts the first calls of the short steps first, because they are cheap and the most certain to be made. The
+// store's very first start comes last, because it has nothing to lose.
 func (f fault) rank() int {
 	switch {
 	case f.step == "create":
-		return 2
+		return 3
 	case f.n > 1 && f.call != flip:
+		return 2
+	case f.step == "churn" || f.step == "rebuild" || f.step == "send":
 		return 1
 	}
 	return 0

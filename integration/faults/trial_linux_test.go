@@ -42,8 +42,11 @@ type trial struct {
 
 // newTrial prepares the store of a trial, and removes it at the end of the test.
 func newTrial(t *testing.T, l layout, f fault) *trial {
+	conf := settings()
 	if *brief && f != (fault{}) {
-		l = l.brief(f)
+		if l = l.brief(f); !strings.Contains(f.file, "backup") {
+			delete(conf, "mini.datanode.om.backup.interval")
+		}
 	}
 	root, err := filepath.EvalSymlinks(testenv.FastTempDir(t))
 	tr := &trial{T: t, layout: l, bin: programs(t), injector: newInjector(root, f)}
@@ -51,7 +54,7 @@ func newTrial(t *testing.T, l layout, f fault) *trial {
 	supervisor, err := intercept.Start(tr.injector.judge)
 	tr.must(err)
 	t.Cleanup(func() { tr.must(supervisor.Close()) })
-	tr.cluster, err = l.cluster(integration.Options{Bin: tr.bin, Dir: t.TempDir(), Conf: settings()}, root)
+	tr.cluster, err = l.cluster(integration.Options{Bin: tr.bin, Dir: t.TempDir(), Conf: conf}, root)
 	tr.must(err)
 	tr.cluster.OM.RunThrough(supervisor.Command(f.concerns)...)
 	tr.client = newClient(tr.cluster.Endpoint, !l.redundant)
@@ -188,18 +191,32 @@ func (t *trial) start() {
 	}
 }
 
-// awaitHealth waits until a redundant store has no problem.
-func (t *trial) awaitHealth() {
-	for began := time.Now(); t.layout.redundant; pause(began) {
+// await repeats a look at the store until it returns nil.
+func (t *trial) await(otherwise string, look func() error) {
+	t.Helper()
+	for began := time.Now(); ; pause(began) {
 		t.supervise()
-		err := t.problems()
-		if _, broken := t.injector.state(); err == nil || broken != "" {
+		err := look()
+		if err == nil {
 			return
 		} else if time.Since(began) > healedWithin {
-			containers, _ := t.admin("container", "report") // only as a hint
-			t.must(fmt.Errorf("the store does not heal: %w\n%s", err, containers))
+			t.must(fmt.Errorf("%s: %w", otherwise, err))
 		}
 	}
+}
+
+// awaitHealth waits until a redundant store has no problem, or a disk fails for good.
+func (t *trial) awaitHealth() {
+	if !t.layout.redundant {
+		return
+	}
+	t.await("the store does not heal", func() error {
+		err := t.problems()
+		if _, broken := t.injector.state(); broken != "" {
+			return nil
+		}
+		return err
+	})
 }
 
 // submit sends a request to om, like `ozone admin`, which takes longer to start.
@@ -228,17 +245,8 @@ func (t *trial) problems() error {
 // checkStore repeats `ozone admin check --read-data` until it passes: the check may be the first to read a flipped bit,
 // which is repaired afterwards. A store on one disk has nothing from which to repair a flipped bit.
 func (t *trial) checkStore() {
-	if !t.layout.redundant && t.injector.fault.call == flip {
-		return
-	}
-	for began := time.Now(); ; pause(began) {
-		t.supervise()
-		err := t.findings()
-		if err == nil {
-			return
-		} else if time.Since(began) > healedWithin {
-			t.must(fmt.Errorf("the check does not pass: %w", err))
-		}
+	if t.layout.redundant || t.injector.fault.call != flip {
+		t.await("the check does not pass", t.findings)
 	}
 }
 

@@ -40,6 +40,7 @@ func layouts() []layout {
 	threeOMs := func(o integration.Options, root string) (*integration.Cluster, error) {
 		o.Dir, o.OMs, o.Datanodes = root, 3, 1
 		o.Conf["ozone.s3g.sse.keys"] = "key:" + strings.Repeat("A", 43) + "="
+		o.Conf["mini.datanode.om.backup.interval"] = "0s" // after a backup, the log stays whole for ten minutes
 		return integration.NewCluster(o)
 	}
 	secure := func(o integration.Options, root string) (*integration.Cluster, error) {
@@ -113,14 +114,15 @@ func (t *trial) fill() { t.change(12) }
 // lead fills the store while the om with the fault leads, if that om is able to.
 func (t *trial) lead() {
 	if !t.hasStruck() {
-		t.takeLeadership()
+		_ = t.takeLeadership() // the fault may prevent it
 	}
 	t.fill()
 }
 
-func (t *trial) takeLeadership() {
+func (t *trial) takeLeadership() error {
 	t.awaitHealth()
-	_, _ = t.admin("om", "transfer", "-n", t.cluster.OM.Name) // the fault may prevent it
+	_, err := t.admin("om", "transfer", "-n", t.cluster.OM.Name)
+	return err
 }
 
 // churn writes so much metadata that om compacts its tables, and that its journal gets a base or its log is shortened.
@@ -173,10 +175,27 @@ func (t *trial) sendSnapshot() {
 	}
 	step := t.injector.step
 	t.injector.begin(unharmed)
-	t.takeLeadership()
+	t.await("the om does not lead", t.takeLeadership)
 	t.must(t.cluster.OMs[1].Stop())
+	own, other := t.newestLogFile(t.cluster.OM), t.newestLogFile(t.cluster.OMs[1])
 	t.churn()
+	t.awaitRemoval(own)
 	t.injector.begin(step)
 	t.must(t.cluster.OMs[1].Start())
-	t.awaitHealth()
+	t.awaitRemoval(other) // the snapshot replaces its log
+}
+
+func (t *trial) newestLogFile(om *integration.Process) string {
+	files, _ := filepath.Glob(filepath.Join(t.injector.root, om.Name, "log", "*.wal")) // the pattern is valid
+	return files[len(files)-1]
+}
+
+func (t *trial) awaitRemoval(logFile string) {
+	t.await("the log is not shortened", func() error {
+		t.change(1) // only a change leads to a checkpoint
+		if _, err := os.Stat(logFile); !os.IsNotExist(err) {
+			return fmt.Errorf("%s still exists", logFile)
+		}
+		return nil
+	})
 }
