@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/conf"
@@ -91,24 +90,19 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// TestKeysOfAnotherDisk: the key files of the first disk become unreadable after the start has examined the disks.
-func TestKeysOfAnotherDisk(t *testing.T) {
+// TestKeyOfAnyDisk: after the start has examined the disks, the key can be read from only one of them.
+func TestKeyOfAnyDisk(t *testing.T) {
 	t.Parallel()
-	root := t.TempDir()
-	o := Options{Conf: set(t, map[string]string{"ozone.security.enabled": "true"})}
-	for _, disk := range []string{"a", "b", "c"} {
-		o.DataDirs = append(o.DataDirs, filepath.Join(root, disk))
-	}
-	harm := sync.OnceFunc(func() {
-		for _, name := range []string{disks.SSEKey, disks.AdminKey} {
-			if err := os.Remove(filepath.Join(o.DataDirs[0], name)); err != nil {
+	o := Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}}
+	for _, unreadable := range o.DataDirs { // the start prefers one of them
+		o.OM = func() *exec.Cmd {
+			if err := os.RemoveAll(filepath.Join(unreadable, disks.SSEKey)); err != nil {
 				t.Error(err)
 			}
+			return omCommand()
 		}
-	})
-	o.OM = func() *exec.Cmd {
-		harm()
-		return omCommand()
+		if err := start(t, o).Close(); err != nil {
+			t.Fatal(err)
+		}
 	}
-	start(t, o)
 }

@@ -15,7 +15,7 @@ var named = flag.String("faults.named", "", "TestSomeFaults runs these trials, s
 // step cannot end, so it strikes in every run. None makes the store wait for a minute.
 func sample() map[string]string {
 	return map[string]string{
-		"one-disk/churn,om:table:MANIFEST,sync,1,EIO,once":          "create churn crash",
+		"one-disk/churn,om:table:N.sst,truncate,2,ENOSPC,once":      "create churn crash",
 		"one-disk/fill,datanode-N:containers:N.log,flip,4":          "create fill restart",
 		"six-disks/churn,tables:table:N.sst,truncate,2,ENOSPC,once": "create fill churn crash",
 		"three-oms/churn,log:N-N.wal,sync,8,EIO,once":               "create lead churn",

@@ -17,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 
 	"github.com/dgraph-io/badger/v4"
+	"golang.org/x/sys/unix"
 )
 
 func verifyingLater() Options {
@@ -303,4 +304,68 @@ func TestCloseWithoutAFlush(t *testing.T) {
 	if _, err := read.Get([]byte("key")); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestFailedOpenWithoutAFlush: Open fails after it has begun to flush a memtable, for which no table can be created.
+func TestFailedOpenWithoutAFlush(t *testing.T) {
+	db, crashed := open(t, testenv.FastTempDir(t)), filepath.Join(testenv.FastTempDir(t), "copy")
+	set(t, db, 1, "key", "value")
+	if _, _, err := db.Barrier(); err != nil {
+		t.Fatal(err)
+	}
+	copyOf(t, db.dir, crashed)
+	closed(t, db)
+	err := os.WriteFile(filepath.Join(crashed, "no-number.vlog"), nil, 0o600)
+	for id := range 100 { // badger tries the next name every second
+		err = errors.Join(err, os.Mkdir(filepath.Join(crashed, fmt.Sprintf("%06d.sst", id)), 0o700))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	if _, err := Open(crashed, small()); err == nil || time.Since(began) > 90*time.Second {
+		t.Errorf("Open returns %v after %v", err, time.Since(began))
+	}
+}
+
+// divert makes the open descriptors of a file refer to a pipe, which takes writes but fails to sync. The function that
+// it returns gives what was written, once they are closed.
+func divert(t *testing.T, path string) (written func() []byte) {
+	var wanted, found unix.Stat_t
+	from, to, err := os.Pipe()
+	err = errors.Join(err, unix.Stat(path, &wanted))
+	for fd := range 1024 {
+		if unix.Fstat(fd, &found) == nil && found.Dev == wanted.Dev && found.Ino == wanted.Ino {
+			err = errors.Join(err, unix.Dup2(int(to.Fd()), fd))
+			unix.CloseOnExec(fd)
+		}
+	}
+	if err = errors.Join(err, to.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return func() []byte {
+		defer from.Close()
+		content, _ := io.ReadAll(from) // the caller notices if something is missing
+		return content
+	}
+}
+
+// TestFailedSyncOfTheManifest: a change of the manifest is in the file, although its sync has failed. So the next Open
+// needs the table that the change lists.
+func TestFailedSyncOfTheManifest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, rows := layered(t)
+		manifest := filepath.Join(dir, manifestName)
+		var written func() []byte
+		failedCompaction(t, dir, func() { written = divert(t, manifest) })
+		change := written()
+		if err := os.WriteFile(manifest, append(file(t, dir, manifestName), change...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		db := open(t, dir)
+		defer closed(t, db)
+		if len(change) == 0 || rightOrFails(t, db, rows, false) {
+			t.Errorf("the database has not recovered from a change of %d bytes", len(change))
+		}
+	})
 }
