@@ -19,7 +19,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asOM) != "" {
+	if os.Getenv(asOM) == shortLived {
+		reportReadyAndEnd()
+	} else if os.Getenv(asOM) != "" {
 		os.Exit(RunOM(os.Environ(), os.Stdout, os.Stderr))
 	}
 	goleak.VerifyTestMain(m)

@@ -33,15 +33,19 @@ func (c *Cluster) gatewaySettings(dir string) (*conf.Config, error) {
 	})
 }
 
-func (c *Cluster) startGateway() error {
-	var settings *conf.Config
-	var cfg s3g.Config
-	err := c.fromAnyFolder(func(dir string) (err error) {
+// gatewayConfig reads the gateway's keys from any disk.
+func (c *Cluster) gatewayConfig() (settings *conf.Config, cfg s3g.Config, err error) {
+	err = c.fromAnyFolder(func(dir string) (err error) {
 		if settings, err = c.gatewaySettings(dir); err == nil {
 			cfg, err = s3g.FromConf(settings)
 		}
 		return err
 	})
+	return settings, cfg, err
+}
+
+func (c *Cluster) startGateway() error {
+	settings, cfg, err := c.gatewayConfig()
 	if err != nil {
 		return err
 	}

@@ -68,8 +68,8 @@ func startOMProcess(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := p.client.Cluster(ctx)
-	p.client.Join(cluster)
+	group, err := p.Submit(ctx, ompb.New(&ompb.GetGroup{})) // waits for the next om if this one has failed already
+	p.client.Join(group.GetGroup().GetClusterId())
 	return p, err
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -90,19 +89,17 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// TestKeyOfAnyDisk: after the start has examined the disks, the key can be read from only one of them.
-func TestKeyOfAnyDisk(t *testing.T) {
+// TestKeysOfAnyDisk: the disk that the start prefers loses its keys after it was examined.
+func TestKeysOfAnyDisk(t *testing.T) {
 	t.Parallel()
-	o := Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}}
-	for _, unreadable := range o.DataDirs { // the start prefers one of them
-		o.OM = func() *exec.Cmd {
-			if err := os.RemoveAll(filepath.Join(unreadable, disks.SSEKey)); err != nil {
-				t.Error(err)
-			}
-			return omCommand()
-		}
-		if err := start(t, o).Close(); err != nil {
+	c := start(t, Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")},
+		OM: omCommand, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
+	for _, name := range []string{disks.AdminKey, disks.SSEKey} {
+		if err := os.Remove(filepath.Join(c.DataDir(), name)); err != nil {
 			t.Fatal(err)
+		}
+		if _, _, err := c.gatewayConfig(); err != nil {
+			t.Errorf("without %s: %v", name, err)
 		}
 	}
 }
