@@ -5,10 +5,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 )
 
-// removeEmptyLogs removes memtable logs of zero bytes. badger creates a file and then sets its
+// removeEmptyLogs removes memtable logs and value logs of zero bytes. badger creates a file and then sets its
 // size. After a crash in between, it refuses to open the database, although the file was never
 // used. removeEmptyLogs uses badger's lock, so it does not touch an open database.
 func removeEmptyLogs(dir string) error {
@@ -32,7 +31,7 @@ func removeEmptyLogs(dir string) error {
 		if err != nil {
 			return err
 		}
-		if !strings.HasSuffix(e.Name(), ".mem") || info.Size() > 0 {
+		if kind := filepath.Ext(e.Name()); (kind != ".mem" && kind != ".vlog") || info.Size() > 0 {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {

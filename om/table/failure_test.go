@@ -315,7 +315,7 @@ func TestFailedOpenWithoutAFlush(t *testing.T) {
 	}
 	copyOf(t, db.dir, crashed)
 	closed(t, db)
-	err := os.WriteFile(filepath.Join(crashed, "no-number.vlog"), nil, 0o600)
+	err := os.WriteFile(filepath.Join(crashed, "no-number.vlog"), []byte{1}, 0o600)
 	for id := range 100 { // badger tries the next name every second
 		err = errors.Join(err, os.Mkdir(filepath.Join(crashed, fmt.Sprintf("%06d.sst", id)), 0o700))
 	}
@@ -368,4 +368,20 @@ func TestFailedSyncOfTheManifest(t *testing.T) {
 			t.Errorf("the database has not recovered from a change of %d bytes", len(change))
 		}
 	})
+}
+
+// TestEmptyValueLog: each Open creates a value log, and an error or a crash may come before the file gets its size.
+func TestEmptyValueLog(t *testing.T) {
+	dir := testenv.FastTempDir(t)
+	db := open(t, dir)
+	set(t, db, 1, "key", "value")
+	closed(t, db)
+	if err := os.WriteFile(filepath.Join(dir, "000002.vlog"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	db = open(t, dir)
+	defer closed(t, db)
+	if got := value(db, "key"); got != "value" {
+		t.Errorf("the row is %q", got)
+	}
 }
