@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -56,11 +57,17 @@ func (s *Supervisor) Command(wanted func(Call) bool) []string {
 	return []string{"/proc/self/exe", launchFlag, s.socket.Addr().String(), strings.Join(kinds, " ")}
 }
 
-// Close returns the errors that the Supervisor has had. In programs that still run, all calls on files fail afterwards.
+// orphansEnd is how long Close waits for the children of a program that was killed. They may still change files.
+const orphansEnd = 30 * time.Second
+
+// Close waits until the programs and their children have ended, and returns the errors that the Supervisor has had. In
+// processes that still run after orphansEnd, all intercepted calls fail.
 func (s *Supervisor) Close() error {
-	err := errors.Join(s.socket.Close(), s.close.Close())
+	err := s.socket.Close()
+	abandon := sync.OnceValue(s.close.Close)
+	defer time.AfterFunc(orphansEnd, func() { _ = abandon() }).Stop() // the error is returned below
 	s.serving.Wait()
-	return errors.Join(err, s.err, s.closed.Close())
+	return errors.Join(err, abandon(), s.err, s.closed.Close())
 }
 
 func (s *Supervisor) accept() {
