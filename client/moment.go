@@ -11,13 +11,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Moment names a state of a bucket. At most one field is set; the zero value is the present. Operations return
-// ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does not have that state.
+// Moment names a state of a bucket. At most one of Time, Snapshot and Index is set;
+// the zero value is the present. Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does
+// not have that state.
 type Moment struct {
 	Time     time.Time // stands for the start of its second
 	Snapshot string
 	Index    uint64 // a position in om's log, which om has returned
+	// Emptied marks the Index of History.Full. An undo to it gives each missing key the last version that it had.
+	Emptied bool
 }
+
+// emptiedSuffix follows the index in the text of a moment with Emptied.
+const emptiedSuffix = "-emptied"
 
 // IsZero reports whether m is the present.
 func (m Moment) IsZero() bool { return m.Time.IsZero() && m.Snapshot == "" && m.Index == 0 }
@@ -27,6 +33,8 @@ func (m Moment) String() string {
 	switch {
 	case !m.Time.IsZero():
 		return m.Time.UTC().Format(time.RFC3339Nano)
+	case m.Emptied:
+		return "@" + strconv.FormatUint(m.Index, 10) + emptiedSuffix
 	case m.Index != 0:
 		return "@" + strconv.FormatUint(m.Index, 10)
 	}
@@ -39,8 +47,9 @@ func ParseMoment(text string) Moment {
 		return Moment{Time: t}
 	}
 	if digits, ok := strings.CutPrefix(text, "@"); ok {
+		digits, emptied := strings.CutSuffix(digits, emptiedSuffix)
 		if index, err := strconv.ParseUint(digits, 10, 64); err == nil && index != 0 {
-			return Moment{Index: index}
+			return Moment{Index: index, Emptied: emptied}
 		}
 	}
 	return Moment{Snapshot: text}

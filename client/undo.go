@@ -37,7 +37,8 @@ func historyFrom(h *ompb.HistoryInfo) *History {
 		Objects: h.GetObjects(), Bytes: h.GetBytes(), Snapshots: int(h.GetSnapshots()), ForkedFrom: h.GetForkedFrom(),
 		Schedule: SnapshotSchedule{Hourly: h.GetSchedule().GetHourly(), Daily: h.GetSchedule().GetDaily()},
 		Deleted:  fromNS(h.GetDeletedNs()), DeletedBy: h.GetDeletedBy(),
-		Full: Moment{Index: h.GetEmptiedIndex()}, Expires: fromNS(h.GetExpiresNs()),
+		Full:    Moment{Index: h.GetEmptiedIndex(), Emptied: h.GetEmptiedIndex() != 0},
+		Expires: fromNS(h.GetExpiresNs()),
 	}
 }
 
@@ -145,7 +146,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 	op := &ompb.PlanUndo{
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: momentTo(o.At), Until: momentTo(o.Until),
 		Prefix: o.Prefix, By: o.By, After: o.After, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
-		ShortLived: o.ShortLived, Exact: o.Exact, DeletedId: o.DeletedID,
+		ShortLived: o.ShortLived, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	plan := resp.GetUndoPlan()

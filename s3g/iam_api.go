@@ -60,7 +60,7 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 		iam.WriteError(w, r.ID, form.Get("Version"), err)
 		return nil
 	}
-	q.Caller, q.AccessKey, q.Secret = r.Caller, r.Auth.AccessKey, r.Secret
+	q.Caller, q.AccessKey, q.Secret, q.Token = r.Caller, r.Auth.AccessKey, r.Secret, r.Token
 	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))
 	// Serve also identifies the users of identity providers.
 	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision, Caller: q.Caller,

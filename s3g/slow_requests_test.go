@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
@@ -160,5 +161,33 @@ func TestSlowFormIsJudgedByThePresentBucket(t *testing.T) {
 	}, "Content-Type", formType, "Origin", "https://example.com")
 	if status != 403 {
 		t.Errorf("the form has the status %d", status)
+	}
+}
+
+// A gateway accepts revoked credentials for some seconds. These must not be enough to get permanent ones.
+func TestRevokedCredentialsChangeNothingInIAM(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	api, om := &world{url: w.url, client: http.DefaultClient}, w.cluster.Client()
+	elsewhere := iam.NewDirectory(om, time.Now) // like another gateway
+	change := func(user string, f func(*iam.Identity)) error {
+		return elsewhere.Change(t.Context(), iam.User, user, func(_ *iam.Tx, u *iam.Identity) error { f(u); return nil })
+	}
+	for name, revoke := range map[string]func(user string) error{
+		"revoked secret":  func(user string) error { return om.RevokeSecret(t.Context(), user) },
+		"replaced secret": func(user string) error { return om.SetSecret(t.Context(), user, "another-secret") },
+		"disabled user":   func(user string) error { return change(user, func(u *iam.Identity) { u.Disabled = true }) },
+		"removed policy":  func(user string) error { return change(user, func(u *iam.Identity) { u.Inline = nil }) },
+	} {
+		clerk := w.clerk("iam:*AccessKey*")
+		thief := s3gtest.Signer{AccessKey: clerk, Secret: w.signers[clerk].secret}
+		api.credentials(t, thief, "iam", "CreateAccessKey")
+		api.done(t, thief, "ListAccessKeys") // the gateway now has the credentials in its cache
+		if err := revoke(clerk); err != nil {
+			t.Fatal(err)
+		}
+		if status, _, body := api.query(t, thief, "iam", "CreateAccessKey"); status != 403 {
+			t.Errorf("%s: %d %s", name, status, body)
+		}
 	}
 }

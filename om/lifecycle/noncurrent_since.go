@@ -31,8 +31,10 @@ func (w *versionRun) next(v *ompb.KeyInfo) *found {
 	}
 	w.last = &found{info: v}
 	if before != nil && before.info.Key == v.Key && !v.Latest {
-		// A renamed version keeps its date, and only its order says when it has replaced v.
-		w.last.since = time.Unix(0, max(before.info.OrderNs, before.info.ModifiedNs, v.ModifiedNs))
+		// A renamed version keeps its date, and only its order says when it has replaced v. The writer of a copy from
+		// another store chooses both, so v is noncurrent only since that copy has arrived.
+		next := before.info
+		w.last.since = time.Unix(0, max(next.OrderNs, next.ModifiedNs, next.WrittenNs, v.ModifiedNs))
 		w.last.newer = before.newer
 		if !before.info.Latest && !before.info.DeleteMarker {
 			w.last.newer++

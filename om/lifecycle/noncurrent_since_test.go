@@ -76,3 +76,14 @@ func TestRenamedVersionDoesNotBackdateItsPredecessor(t *testing.T) {
 		t.Errorf("the version is noncurrent since %d, want 1000", since.UnixNano())
 	}
 }
+
+// Otherwise one backdated copy would make a version due that was current until today.
+func TestBackdatedCopyMakesNoVersionOlder(t *testing.T) {
+	var w versionRun
+	w.next(&ompb.KeyInfo{Key: "k", Latest: true, ModifiedNs: 900, OrderNs: 900, WrittenNs: 900})
+	w.next(&ompb.KeyInfo{Key: "k", ModifiedNs: 101, OrderNs: 101, WrittenNs: 901})
+	w.next(&ompb.KeyInfo{Key: "k", ModifiedNs: 100, OrderNs: 100, WrittenNs: 100})
+	if f := w.next(nil); f.since.UnixNano() < 900 {
+		t.Errorf("the oldest version is noncurrent since %d", f.since.UnixNano())
+	}
+}

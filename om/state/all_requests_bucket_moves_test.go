@@ -104,6 +104,7 @@ func (t *trial) undo() {
 	}
 	if deleted := oneOf(t, t.seen.deleted()...); deleted != nil && t.chance(30) {
 		r.DeletedId, r.At, r.Exact = deleted.info.Id, atIndex(deleted.info.History.EmptiedIndex), false
+		r.LastVersions = true
 	}
 	if plan := t.read(r); t.succeeded(plan.Error) {
 		req := restoreKeys(r.Ref, plan.GetUndoPlan().Steps)

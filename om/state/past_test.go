@@ -422,7 +422,7 @@ func TestUndelete(t *testing.T) {
 
 	m.wants(undelete(list[0].Id, ""), ozerr.BucketAlreadyExists)
 	b := m.must(undelete(list[0].Id, "back")).GetBucket()
-	m.undo(&ompb.PlanUndo{Ref: ref("back"), At: atIndex(b.History.EmptiedIndex)})
+	m.undo(&ompb.PlanUndo{Ref: ref("back"), At: atIndex(b.History.EmptiedIndex), LastVersions: true})
 	m.wantKeys("back", nil, "a 1", "b 2")
 	m.wants(undelete(list[0].Id, "twice"), ozerr.BucketNotFound)
 

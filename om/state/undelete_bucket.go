@@ -88,13 +88,6 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	return &ompb.Response{Result: &ompb.Response_Buckets{Buckets: list}}, nil
 }
 
-// refills reports whether an undo to at brings back the objects of a bucket that has just been undeleted: at
-// is its HistoryInfo.EmptiedIndex, and nothing has been deleted since.
-func (c *call) refills(b *ompb.BucketInfo, at *ompb.At) bool {
-	h := c.history(b)
-	return h.EmptiedIndex != 0 && h.LastDeletionNs == 0 && at.GetIndex() == max(h.EmptiedIndex, h.OldestIndex)
-}
-
 func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 	b, err := c.deletedBucket(r.Id)
 	if err != nil {

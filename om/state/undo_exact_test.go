@@ -276,7 +276,7 @@ func TestUndoIntoANewBucket(t *testing.T) {
 		m.put("bkt", "written again", 3)
 		m.wants(getAt("bkt", "lost", at), ozerr.HistoryExpired)
 		deleted := m.must(listDeleted()).GetBuckets().Buckets[0]
-		r := &ompb.PlanUndo{Ref: ref("bkt"), At: atIndex(deleted.History.EmptiedIndex), DeletedId: deleted.Id}
+		r := &ompb.PlanUndo{Ref: ref("bkt"), At: atIndex(deleted.History.EmptiedIndex), DeletedId: deleted.Id, LastVersions: true}
 		if m.wants(ompb.New(r), want); want == "" {
 			m.undo(r)
 			m.must(expireHistory(deleted.Id, m.index))

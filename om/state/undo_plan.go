@@ -23,7 +23,7 @@ type undoPlanner struct {
 	// versions have expired.
 	existed     uint64
 	began       uint64      // raft index at which the first page was planned
-	refill      bool        // only missing keys get a version; see refills
+	refill      bool        // only missing keys get a version
 	refillsLast bool        // it is the one that they had last
 	from        pastVersion // the page begins with its step; with position 0, with all steps of its key
 	limit       int
@@ -33,7 +33,7 @@ type undoPlanner struct {
 func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, error) {
 	u := &undoPlanner{
 		c: c, r: r, bucket: b, source: b, until: present, began: c.newestIndex(), limit: page(r.Limit),
-		refill: !r.Exact && (r.DeletedId != 0 || c.refills(b, r.At)),
+		refill: !r.Exact && (r.DeletedId != 0 || r.LastVersions), refillsLast: !r.Exact && r.LastVersions,
 		plan: &ompb.UndoPlan{
 			ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{},
 			Shared: &ompb.KeySample{},
@@ -83,7 +83,6 @@ func (u *undoPlanner) resolve() (err error) {
 	if u.existed = u.at; hasExpired(h, u.at) {
 		u.existed = max(u.at, h.OldestIndex)
 	}
-	u.refillsLast = u.refill && r.At.GetIndex() == max(h.EmptiedIndex, h.OldestIndex)
 	return err
 }
 

@@ -218,9 +218,33 @@ func TestUndeleteAfterAnOverwrite(t *testing.T) {
 	m.must(deleteBucket(ref("bkt")))
 	b := m.must(undelete(m.must(listDeleted()).GetBuckets().Buckets[0].Id, "")).GetBucket()
 	for range 2 {
-		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: atIndex(b.History.EmptiedIndex)})
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: atIndex(b.History.EmptiedIndex), LastVersions: true})
 		m.wantKeys("bkt", nil, "a 1", "b 3")
 	}
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
+	m.wantKeys("bkt", nil, "a 1", "b 2")
+}
+
+// An attacker can begin the series that empties a bucket with his first change. The moment before the attack is then
+// that of an undelete, but an undo to it must not return his uploads.
+func TestUndoToTheMomentBeforeABucketWasEmptied(t *testing.T) {
+	m := undoMachine(t)
+	m.put("bkt", "a", 1)
+	m.put("bkt", "b", 2)
+	m.thisState()
+	at := atIndex(m.index)
+	m.must(remove("bkt", "a"))
+	m.put("bkt", "a", 3)
+	m.put("bkt", "b", 4)
+	m.must(remove("bkt", "a", "b"))
+	id := m.bucketInfo("bkt").Id
+	m.must(ompb.New(&ompb.DeleteBucket{Ref: ref("bkt")}))
+	emptied := m.must(ompb.New(&ompb.UndeleteBucket{Id: id})).GetBucket().History.EmptiedIndex
+	if emptied != at.GetIndex() {
+		t.Fatalf("the bucket was emptied after %d, not after %v", emptied, at)
+	}
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, LastVersions: true, ShortLived: true})
+	m.wantKeys("bkt", nil, "a 3", "b 4")
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
 	m.wantKeys("bkt", nil, "a 1", "b 2")
 }

@@ -75,6 +75,9 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	}
 	if r.SealedSecret != nil {
 		u.SealedSecret = r.SealedSecret
+		head := iamHead(c.tx) // a change of IAM that was confirmed with the old secret must fail
+		c.nextIAM(head)
+		table.IAMHead.Put(c.tx, nil, head)
 	}
 	u.ModifiedNs = c.now()
 	table.Users.Put(c.tx, []byte(u.Name), u)

@@ -15975,8 +15975,11 @@ type PlanUndo struct {
 	// A state that has left the undo window is HISTORY_EXPIRED.
 	Exact bool `protobuf:"varint,472,opt,name=exact,proto3" json:"exact,omitempty"`
 	// Take the versions from the deleted bucket with this id, which must have the same owner. Only missing
-	// keys get one: with HistoryInfo.emptied_index as `at`, the last that they had.
-	DeletedId     uint64 `protobuf:"varint,473,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
+	// keys get one.
+	DeletedId uint64 `protobuf:"varint,473,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
+	// Only missing keys get a version, the last that they had. With HistoryInfo.emptied_index as `at`, this
+	// brings back the objects of a deleted bucket.
+	LastVersions  bool `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16093,6 +16096,13 @@ func (x *PlanUndo) GetDeletedId() uint64 {
 		return x.DeletedId
 	}
 	return 0
+}
+
+func (x *PlanUndo) GetLastVersions() bool {
+	if x != nil {
+		return x.LastVersions
+	}
+	return false
 }
 
 type UndoPlan struct {
@@ -20242,7 +20252,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\adeleted\x18\x06 \x01(\x04R\adeleted\x12 \n" +
 	"\voverwritten\x18\a \x01(\x04R\voverwritten\x12\x14\n" +
 	"\x05bytes\x18\b \x01(\x04R\x05bytes\x12\x16\n" +
-	"\x06prefix\x18\t \x01(\tR\x06prefix\"\xf6\x02\n" +
+	"\x06prefix\x18\t \x01(\tR\x06prefix\"\x9c\x03\n" +
 	"\bPlanUndo\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x1c\n" +
@@ -20257,7 +20267,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"shortLived\x12\x15\n" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
-	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\"\xa6\x02\n" +
+	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\x12$\n" +
+	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\xa6\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +

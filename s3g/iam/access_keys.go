@@ -185,8 +185,7 @@ func deleteAccessKey(c *call, u *Identity) (fields, error) {
 		return nil, err
 	}
 	if ok && c.Form.Get("AccessKeyId") == own.ID {
-		defer c.dir.changed()
-		return nil, c.dir.store.RevokeSecret(c.ctx, u.Name)
+		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, u.Name) })
 	}
 	return nil, c.changeKey(func(u *Identity, n int) error {
 		u.AccessKeys = slices.Delete(u.AccessKeys, n, n+1)

@@ -79,6 +79,7 @@ func aboutCaller(action string) bool {
 func (c *call) decided(q *authz.Question, d authz.Decision) error {
 	c.Action, c.Resource, c.Decision = q.Action, q.ARN, d
 	if d.Allowed {
+		c.granted = append(c.granted, q)
 		return nil
 	}
 	who := "anonymous"

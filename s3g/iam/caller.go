@@ -48,22 +48,6 @@ func (c *Caller) ofUserSession() bool {
 
 func (c *Caller) isFederated() bool { return strings.Contains(c.ARN, ":federated-user/") }
 
-type callerKey struct{}
-
-// WithCaller returns a context for requests of a caller to a Directory. There, callers take turns, and the limits of
-// their access keys apply.
-func WithCaller(ctx context.Context, c *Caller) context.Context {
-	return context.WithValue(ctx, callerKey{}, c)
-}
-
-// callerIn returns the caller of WithCaller, or an empty one.
-func callerIn(ctx context.Context) *Caller {
-	if c, _ := ctx.Value(callerKey{}).(*Caller); c != nil {
-		return c
-	}
-	return new(Caller)
-}
-
 const stsPrefix = "arn:aws:sts::" + identity.AccountID + ":"
 
 // root returns the caller for the root credentials.

@@ -113,8 +113,7 @@ func (d *Directory) newest(ctx context.Context) (*State, error) {
 func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	caller := callerIn(ctx)
-	done, err := d.updating.Wait(ctx, caller.Holder())
+	done, err := d.updating.Wait(ctx, callerIn(ctx).Holder())
 	if err != nil {
 		return ozerr.Wrap(ozerr.Unavailable, err, "wait for other changes of IAM")
 	}
@@ -128,13 +127,17 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if err := change(tx); err != nil || len(tx.documents) == 0 {
 			return err
 		}
-		if err := caller.checkOwnAccessKeys(tx); err != nil {
+		if err := confirmSender(ctx); err != nil {
+			return err
+		}
+		if err := callerIn(ctx).checkOwnAccessKeys(tx); err != nil {
 			return err
 		}
 		_, err = d.store.ChangeIAM(ctx, s.version, tx.documents)
 		if errors.Is(err, ozerr.PreconditionFailed) {
 			continue
 		}
+		noteChange(ctx)
 		d.changed()
 		if err == nil {
 			_, err = d.newest(ctx)

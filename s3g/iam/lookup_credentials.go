@@ -13,13 +13,18 @@ import (
 // when the request began. The error is an *s3err.Error with the code of S3, or ozerr.UserNotFound.
 func (s *Service) Authenticate(ctx context.Context, accessKey, sessionToken string,
 	began time.Time) (*Caller, string, error) {
+	return s.authenticate(ctx, s.credential, accessKey, sessionToken, began)
+}
+
+func (s *Service) authenticate(ctx context.Context, find FindCredential, accessKey, sessionToken string,
+	began time.Time) (*Caller, string, error) {
 	if sessionToken != "" {
-		return s.session(ctx, accessKey, sessionToken, began)
+		return s.session(ctx, find, accessKey, sessionToken, began)
 	}
 	if s.IsRoot(accessKey) {
 		return root(), s.cfg.RootSecretKey, nil
 	}
-	c, err := s.credential(ctx, accessKey)
+	c, err := find(ctx, accessKey)
 	if err != nil {
 		return nil, "", err
 	}
@@ -35,7 +40,8 @@ func (s *Service) Authenticate(ctx context.Context, accessKey, sessionToken stri
 }
 
 // session returns the caller and the secret of a session.
-func (s *Service) session(ctx context.Context, accessKey, sealed string, began time.Time) (*Caller, string, error) {
+func (s *Service) session(ctx context.Context, find FindCredential, accessKey, sealed string,
+	began time.Time) (*Caller, string, error) {
 	bad := s3err.InvalidToken.WithField("Token-0", sealed)
 	t, err := s.sealer.unseal(sealed)
 	if err != nil || t.Key != accessKey {
@@ -44,7 +50,7 @@ func (s *Service) session(ctx context.Context, accessKey, sealed string, began t
 	if began.Unix() >= t.Expires {
 		return nil, "", s3err.ExpiredToken.WithField("Token-0", sealed)
 	}
-	base, err := s.parent(ctx, t)
+	base, err := s.parent(ctx, find, t)
 	if err != nil {
 		return nil, "", err
 	}
@@ -60,14 +66,14 @@ func (s *Service) session(ctx context.Context, accessKey, sealed string, began t
 
 // parent returns the user or the role that a session belongs to, nil if the role no longer exists. Sessions of
 // users are valid as long as the access key that began them has the same secret.
-func (s *Service) parent(ctx context.Context, t *token) (*Caller, error) {
+func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
 	if t.Kind != roleSession {
-		user, secret, err := s.Authenticate(ctx, t.Parent, "", s.now())
+		user, secret, err := s.authenticate(ctx, find, t.Parent, "", s.now())
 		switch {
 		case err != nil || hmac.Equal(t.Proof, s.sealer.proof(secret)):
 			return user, err
 		case s.cfg.Outdated(t.Parent): // the session may have begun with a newer secret
-			return s.parent(ctx, t)
+			return s.parent(ctx, find, t)
 		}
 		return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", t.Key)
 	}

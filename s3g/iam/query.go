@@ -27,6 +27,7 @@ type Request struct {
 	Caller        *Caller             // nil for anonymous callers
 	AccessKey     string              // that signed the request
 	Secret        string              // of AccessKey; "" in open mode
+	Token         string              // of the session; "" for permanent keys
 	ConditionKeys authz.ConditionKeys // of the request and the caller
 	Open          bool                // open mode: everything is allowed
 
@@ -35,7 +36,9 @@ type Request struct {
 	Decision         authz.Decision
 	names            []string
 
-	budget authz.Budget
+	budget     authz.Budget
+	granted    []*authz.Question // for confirmSender
+	hasChanged bool              // likewise
 }
 
 // Name adds a name for the audit log that is not among the parameters of IAM, such as that of a new access key.
@@ -76,7 +79,7 @@ type operation func(c *call) (fields, error)
 // Serve executes a request and writes the response.
 func (s *Service) Serve(ctx context.Context, w http.ResponseWriter, r *Request) error {
 	name := r.Form.Get("Action")
-	c := &call{Request: r, Service: s, ctx: WithCaller(ctx, r.Caller), own: true}
+	c := &call{Request: r, Service: s, ctx: s.WithRequest(ctx, r), own: true}
 	result, err := c.execute(name)
 	if err != nil {
 		WriteError(w, r.ID, r.Form.Get("Version"), err)

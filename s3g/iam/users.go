@@ -49,14 +49,12 @@ func (d *Directory) SetSecret(ctx context.Context, name, secret string) error {
 	if c := callerIn(ctx); c.User == name && !c.accessKey.covers(AccessKeyDetails{}) {
 		return beyondAccessKey()
 	}
-	defer d.changed()
-	return d.store.ChangeSecret(ctx, name, secret)
+	return d.changeUserRow(ctx, func() error { return d.store.ChangeSecret(ctx, name, secret) })
 }
 
 // DeleteUser deletes a user with everything that belongs to it, such as keys and inline policies.
 func (d *Directory) DeleteUser(ctx context.Context, name string) error {
-	defer d.changed()
-	if err := d.store.DeleteUser(ctx, name); err != nil {
+	if err := d.changeUserRow(ctx, func() error { return d.store.DeleteUser(ctx, name) }); err != nil {
 		return err
 	}
 	_, err := d.newest(ctx)

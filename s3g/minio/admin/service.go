@@ -108,13 +108,11 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Re
 
 // newCall returns the call for a request whose sender has been authenticated.
 func (s *Service) newCall(r *request.Request) *call {
-	return &call{
-		Service: s, received: r, Query: r.Query, ctx: iam.WithCaller(r.Context(), r.Caller),
-		Request: &iam.Request{
-			ID: r.ID, Caller: r.Caller, AccessKey: r.Auth.AccessKey, Secret: r.Secret, Form: url.Values{},
-			ConditionKeys: &access.ConditionKeys{R: r}, Open: !s.Access.Secure,
-		},
+	q := &iam.Request{
+		ID: r.ID, Caller: r.Caller, AccessKey: r.Auth.AccessKey, Secret: r.Secret, Token: r.Token, Form: url.Values{},
+		ConditionKeys: &access.ConditionKeys{R: r}, Open: !s.Access.Secure,
 	}
+	return &call{Service: s, Request: q, received: r, Query: r.Query, ctx: s.iam.WithRequest(r.Context(), q)}
 }
 
 // Sizes of requests, in bytes.

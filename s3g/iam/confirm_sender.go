@@ -1,0 +1,87 @@
+// A gateway authenticates a request with cached credentials, and the request may then wait in queues. That delay is
+// acceptable for objects, but not for changes of IAM: a revoked key could create another key, or activate itself.
+//
+// Invariant: a request changes IAM only if its sender has the right to do so in the state to which the change applies.
+
+package iam
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+)
+
+type requestKey struct{}
+
+// WithRequest returns a context for the changes that r makes in the Directory. There, callers take turns, and their
+// present rights and the limits of their access keys apply.
+func (s *Service) WithRequest(ctx context.Context, r *Request) context.Context {
+	return context.WithValue(ctx, requestKey{}, &call{Request: r, Service: s})
+}
+
+// callerIn returns the sender of the request of WithRequest, or an empty caller.
+func callerIn(ctx context.Context) *Caller {
+	if c, _ := ctx.Value(requestKey{}).(*call); c != nil && c.Caller != nil {
+		return c.Caller
+	}
+	return new(Caller)
+}
+
+// confirmSender authenticates the request of WithRequest again, with the secret that om has now, and repeats its
+// decisions. The Directory must just have read the newest state. Only the first change of a request is confirmed,
+// because that change may replace the sender's own secret or rights.
+func confirmSender(ctx context.Context) error {
+	c, _ := ctx.Value(requestKey{}).(*call)
+	if c == nil || c.Secret == "" || c.hasChanged {
+		return nil
+	}
+	caller, secret, err := c.authenticate(ctx, c.storedCredential, c.AccessKey, c.Token, time.Time{})
+	var unavailable *ozerr.Error
+	if errors.As(err, &unavailable) && !errors.Is(err, ozerr.UserNotFound) {
+		return err
+	}
+	if err != nil || secret != c.Secret || caller.ID != c.Caller.ID {
+		return accessDenied("The credentials of the request have been revoked.")
+	}
+	c.Caller = caller
+	for _, q := range c.granted {
+		q.Principal, q.Budget = caller.Principal, new(authz.Budget)
+		if d := q.Decide(); !d.Allowed {
+			return c.decided(q, d)
+		}
+	}
+	return nil
+}
+
+// noteChange records that the request of WithRequest has changed IAM.
+func noteChange(ctx context.Context) {
+	if c, _ := ctx.Value(requestKey{}).(*call); c != nil {
+		c.hasChanged = true
+	}
+}
+
+// storedCredential is a FindCredential whose secret does not come from a cache.
+func (s *Service) storedCredential(ctx context.Context, accessKey string) (client.Credential, error) {
+	c, err := s.credential(ctx, accessKey)
+	if err == nil {
+		c.Secret, err = s.dir.store.StoredSecret(ctx, accessKey)
+	}
+	return c, err
+}
+
+// changeUserRow makes a change that om stores outside the documents, such as that of a user's secret.
+func (d *Directory) changeUserRow(ctx context.Context, change func() error) error {
+	if _, err := d.newest(ctx); err != nil {
+		return err
+	}
+	if err := confirmSender(ctx); err != nil {
+		return err
+	}
+	defer d.changed()
+	defer noteChange(ctx)
+	return change()
+}
