@@ -11,9 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Moment names a state of a bucket. At most one of Time, Snapshot and Index is set;
-// the zero value is the present. Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does
-// not have that state.
+// Moment names a state of a bucket. At most one of Time, Snapshot and Index is set; the zero value is the present.
+// Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does not have that state.
 type Moment struct {
 	Time     time.Time // stands for the start of its second
 	Snapshot string

@@ -124,7 +124,7 @@ func nameOtherKeys(ctx context.Context, s *cli.Session, c cli.Policies, name str
 		for _, k := range d.Keys {
 			fmt.Fprintf(s.Err, "  %s, created at %s\n", k.ID, k.Created.UTC().Format(time.RFC3339))
 		}
-		fmt.Fprintf(s.Err, "Delete them in the web console, or delete all with: ozone s3 user delete %s\n",
+		fmt.Fprintf(s.Err, "Delete them in the web console, or with the user: ozone s3 user delete %s\n",
 			cli.ShellQuote(name))
 	}
 	return err

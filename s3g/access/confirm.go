@@ -1,5 +1,5 @@
-// A client chooses how long its request takes. So that a revocation cannot be outlasted, a slow request is judged
-// again by the present users and policies before it takes effect.
+// A client chooses how long its request takes. A slow request is therefore authorized again before it takes effect,
+// with the present users and policies. Otherwise a client could hold a request open until long after a revocation.
 
 package access
 
@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Confirm gives r the present rights of its caller and makes on forget its lookups, so that all later decisions use
+// Confirm gives r the present rights of its caller and clears the lookups in on, so that all later decisions use
 // the present users and policies. It repeats the decisions that have been made. If operationAllowed is set, these
 // include AllowOperation, which looks up the object anew: the handler must change the version that was authorized.
 func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAllowed bool) error {
