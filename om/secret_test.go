@@ -83,7 +83,10 @@ func TestSecrets(t *testing.T) {
 	smuggled := &ompb.Request{Op: &ompb.Request_SetUser{SetUser: &ompb.SetUser{Name: "bob", SealedSecret: []byte("x")}}}
 	wantError(t, s, smuggled, ozerr.PermissionDenied)
 	submit(t, s, secretRequest("alice", set, "secret-at-rest"))
-	submit(t, s, iamKey("AKIA1", "key-at-rest", nil))
+	wantError(t, s, iamKey("AKIA1", "key-at-rest", nil), ozerr.PreconditionFailed) // a change of a secret is a change of IAM
+	withKey := iamKey("AKIA1", "key-at-rest", nil)
+	withKey.GetChangeIam().IfVersion = submit(t, s, ompb.New(&ompb.GetIAM{})).GetIam().GetVersion()
+	submit(t, s, withKey)
 	if u := submit(t, s, secretRequest("AKIA1", verify, "")).GetUser(); u.Secret != "key-at-rest" || u.Name != "carol" || u.IamVersion == 0 {
 		t.Errorf("the IAM key is %v", u)
 	}
