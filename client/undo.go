@@ -103,6 +103,7 @@ type UndoPlan struct {
 	Newer      KeySample // were overwritten, but stay because they were created after the moment
 	Taken      KeySample // with DeletedID: stay away, because the new bucket has other objects under these keys
 	Shared     KeySample // with By: that user and another one have changed them, and the change of the other stays
+	Relabelled KeySample // keep tags or an ACL from after the moment; without Exact, only restored keys are counted
 }
 
 // KeySample is a number of keys, and the first of them.
@@ -121,7 +122,7 @@ type UndoStep struct {
 	Version    Object    // without parts, blocks and bucket
 	Replaces   bool      // the key exists now
 	Noncurrent bool      // the version only returns to the older versions of its key
-	Deletes    bool      // the version is the present one, and is deleted
+	Deletes    bool      // the key is deleted; with Noncurrent, only this version, a copy from another store
 	Changed    time.Time // when the change that the step undoes was made
 	ChangedBy  string
 	Refusal    error // why Restore would fail; nil: no reason is known
@@ -165,6 +166,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		Newer:      KeySample{plan.GetNewer().GetCount(), plan.GetNewer().GetFirst()},
 		Taken:      KeySample{plan.GetTaken().GetCount(), plan.GetTaken().GetFirst()},
 		Shared:     KeySample{plan.GetShared().GetCount(), plan.GetShared().GetFirst()},
+		Relabelled: KeySample{plan.GetRelabelled().GetCount(), plan.GetRelabelled().GetFirst()},
 	}, err
 }
 

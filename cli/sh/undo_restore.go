@@ -25,6 +25,7 @@ type outcome struct {
 	raced, failed     uint64
 	shortLived, newer client.KeySample
 	taken, shared     client.KeySample
+	relabelled        client.KeySample
 	incomplete        bool          // versions of the moment may have been dropped
 	failure           error         // of the first step that failed
 	err               error         // that has ended the undo
@@ -66,6 +67,7 @@ func (u *undo) eachPage(ctx context.Context, f func(*outcome, []client.UndoStep)
 		result.newer.Add(plan.Newer)
 		result.taken.Add(plan.Taken)
 		result.shared.Add(plan.Shared)
+		result.relabelled.Add(plan.Relabelled)
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
 	result.err = running.Wait()
@@ -123,7 +125,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	found := o.changes()+o.raced+o.failed > 0
 	if found {
 		u.summarize(o)
-	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count == 0 && !o.incomplete {
+	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count == 0 && !o.incomplete {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
@@ -140,6 +142,10 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	if n := o.shared; n.Count > 0 {
 		fmt.Fprintf(u.s.Out, "Changed by %s and by another user, so only an undo without --by goes back "+
 			"to that moment: %s.\n", u.options.By, sample(n))
+	}
+	if n := o.relabelled; n.Count > 0 {
+		fmt.Fprintf(u.s.Out, "Check the tags and ACLs of these keys, which have changed since that moment and "+
+			"are not undone: %s.\n", sample(n))
 	}
 	if n := o.taken; n.Count > 0 {
 		fmt.Fprintf(u.s.Out, "Left out, because the new bucket has another object there: %s.\n", sample(n))

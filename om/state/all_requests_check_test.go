@@ -121,7 +121,8 @@ func (t *trial) checkOrder(want *expectedBucket, got *bucketView, key string) {
 }
 
 // acceptUndo adds to the expectation what an undo has done to the keys that it names. It may add only what these keys
-// have had, and must bring back what it has acknowledged. With versioning, it may remove nothing but delete markers.
+// have had, and must bring back what it has acknowledged. With versioning, it may remove nothing but delete markers,
+// and the unlocked copies from another store that its steps name.
 func (t *trial) acceptUndo(want *expectedBucket, before, got *bucketView) {
 	sources := map[string][]*ompb.KeyInfo{}
 	for _, step := range want.restores {

@@ -141,6 +141,7 @@ func (t *trial) expectOfHistory(req *ompb.Request, resp *ompb.Response) {
 		for i, err := range resp.GetRestores().Errors {
 			if t.succeeded(err) {
 				b := t.address(op.RestoreKeys.Ref)
+				t.expectCopyRemoved(req, b, op.RestoreKeys.Keys[i])
 				b.restores, b.overruns = append(b.restores, op.RestoreKeys.Keys[i]), op.RestoreKeys.ByAdministrator
 			}
 		}

@@ -59,6 +59,15 @@ func (t *trial) expectRemoval(req *ompb.Request, b *expectedBucket, key, id stri
 	b.versions[key] = slices.Delete(b.versions[key], i, i+1)
 }
 
+// expectCopyRemoved removes the version that a step of an exact undo names, if the step names one.
+func (t *trial) expectCopyRemoved(req *ompb.Request, b *expectedBucket, step *ompb.KeyToRestore) {
+	for _, v := range t.seen.named(b.name).versions[step.Key] {
+		if slices.Equal(orderOf(v.KeyInfo).bytes(), step.CopyOrder) {
+			t.expectRemoval(req, b, step.Key, v.id, false)
+		}
+	}
+}
+
 func isRetained(v *ompb.KeyInfo, req *ompb.Request, bypass bool) bool {
 	mode := v.Retention.GetMode()
 	return v.Retention.GetUntilNs() > earliestTime(req) && (mode == compliance || (mode == governance && !bypass))

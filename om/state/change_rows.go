@@ -1,6 +1,10 @@
 package state
 
 import (
+	"maps"
+
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -121,6 +125,9 @@ func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 		c.addReference(referenceOf(b, e.new), e.appended.Blocks)
 		rows.Extend(c.tx, c.index, row, e.new, e.appended)
 		return
+	}
+	if !proto.Equal(e.old.Acl, e.new.Acl) || !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags()) {
+		e.new.RelabelledIndex = c.index
 	}
 	if c.snapshotsLoseTags(b, e) {
 		c.addCopy(b, e.key(), &ompb.Removal{CurrentSince: e.old.CurrentSince, Retagged: true})

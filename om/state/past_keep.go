@@ -109,7 +109,7 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 			if !pinned(h, head.CurrentSince, removed.index) {
 				p.Meta = v.Meta
 			}
-			p.Acl = v.Acl
+			p.Acl, p.RelabelledIndex = v.Acl, v.RelabelledIndex
 			p.Retention, p.LegalHold, p.LegalHoldOff = v.Retention, v.LegalHold, v.LegalHoldOff
 			table.Past.Change(c.tx, it.Key(), p)
 		}

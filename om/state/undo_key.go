@@ -18,8 +18,9 @@ type period struct {
 // moment, or with PlanUndo.By, the last one before that user's changes.
 type keyUndo struct {
 	*undoPlanner
-	past []pastVersion // those that were removed after the moment, the oldest first
-	cur  period        // its version is nil if the key does not exist
+	past   []pastVersion // those that were removed after the moment, the oldest first
+	cur    period        // its version is nil if the key does not exist
+	stored storedVersions
 
 	to, firstChange uint64 // see target
 }
@@ -96,6 +97,7 @@ func (k keyUndo) target() (to, firstChange uint64) {
 // firstChangeOfUser goes back through the changes of the key since the moment, until it meets one of another user. It
 // returns the raft index of the earliest change of PlanUndo.By that it has passed, or 0. Undos and the appends of other
 // users do not stop it, because they would shield what an attacker has written. New tags do not count as changes.
+// Another user's copy counts as that user's change when an undo removes what was hiding the copy.
 func (k keyUndo) firstChangeOfUser() (first uint64) {
 	passes := func(user string, index uint64, byUndo bool) bool {
 		if user == k.r.By && index > k.at {
@@ -109,7 +111,9 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 			return true
 		}
 		passes(k.r.By, k.firstAppend(next), false)
-		return retagged || passes(writer(next.version), next.version.CurrentSince, next.version.ByUndo)
+		v := next.version
+		uncovered := v.Generation > k.at && v.AddedIndex < v.CurrentSince && v.Imported && author(v) != k.r.By
+		return retagged || passes(writer(v), v.CurrentSince, v.ByUndo && !uncovered)
 	}
 	for _, name := range slices.Backward(k.past) {
 		p := k.read(name)

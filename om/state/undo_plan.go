@@ -22,10 +22,10 @@ type undoPlanner struct {
 	// A version that became current up to this index counts as that of the moment. It is after at if the older
 	// versions have expired.
 	existed     uint64
-	began       uint64      // raft index at which the first page was planned
-	refill      bool        // only missing keys get a version
-	refillsLast bool        // it is the one that they had last
-	from        pastVersion // the page begins with its step; with position 0, with all steps of its key
+	began       uint64     // raft index at which the first page was planned
+	refill      bool       // only missing keys get a version
+	refillsLast bool       // it is the one that they had last
+	from        undoCursor // the first step of the page
 	limit       int
 	plan        *ompb.UndoPlan
 }
@@ -36,16 +36,15 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 		refill: !r.Exact && (r.DeletedId != 0 || r.LastVersions), refillsLast: !r.Exact && r.LastVersions,
 		plan: &ompb.UndoPlan{
 			ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{},
-			Shared: &ompb.KeySample{},
+			Shared: &ompb.KeySample{}, Relabelled: &ompb.KeySample{},
 		},
 	}
 	if err := u.resolve(); err != nil {
 		return nil, err
 	}
-	u.from = pastVersion{bucket: u.source.Id}
-	if token := r.After; len(token) > 8+positionSize {
-		u.began, u.from.removed = binary.BigEndian.Uint64(token), lastPosition(token[:8+positionSize])
-		u.from.key = string(token[8+positionSize:])
+	if token, n := r.After, 8+orderSize+positionSize; len(token) > n {
+		u.began = binary.BigEndian.Uint64(token)
+		u.from = undoCursor{string(token[n:]), decodeOrder(token[8:]), lastPosition(token[:n])}
 	}
 	u.addKeys()
 	return &ompb.Response{Result: &ompb.Response_UndoPlan{UndoPlan: u.plan}}, nil
@@ -90,21 +89,20 @@ func (u *undoPlanner) resolve() (err error) {
 func (u *undoPlanner) addKeys() {
 	past := table.Past.Iter(u.c.tx, table.NamePrefix(u.source.Id, u.r.Prefix))
 	defer past.Close()
-	keys := table.Keys.Iter(u.c.tx, table.ObjectKey(u.bucket.Id, u.r.Prefix))
-	defer keys.Close()
+	versions := u.c.walkVersions(u.bucket, u.r.Prefix)
+	defer versions.close()
 	// A page that ended within a key continues with all rows of that key.
 	inPast := past.Seek(table.NamePrefix(u.source.Id, u.from.key))
-	inKeys := u.r.Exact && keys.Seek(table.ObjectKey(u.bucket.Id, u.from.key))
-	for examined := 0; (inPast || inKeys) && u.plan.Next == nil; examined++ {
-		var key string
+	if u.r.Exact {
+		versions.seekKey(u.from.key)
+	}
+	for examined := 0; (inPast || versions.key() != "") && u.plan.Next == nil; {
+		key := versions.key()
 		if inPast {
-			key = table.Past.Name(past)
-		}
-		if inKeys {
-			key = firstKey(key, table.Keys.Name(keys))
+			key = firstKey(key, table.Past.Name(past))
 		}
 		if examined >= maxExamined || len(u.plan.Steps) == u.limit {
-			u.endBefore(pastVersion{key: key})
+			u.plan.Next = u.token(undoCursor{key: key})
 			return
 		}
 		var removed []pastVersion // only their names, because a key can have millions
@@ -114,60 +112,108 @@ func (u *undoPlanner) addKeys() {
 				removed = append(removed, pastVersion{u.source.Id, key, lastPosition(past.Key())})
 			}
 		}
-		if inKeys && table.Keys.Name(keys) == key {
-			inKeys = keys.Next()
-		}
-		if len(removed) > 0 || u.r.Exact {
-			u.addKey(key, removed)
+		stored := u.takeVersions(versions, key)
+		if examined += max(stored.count, 1); len(removed) > 0 || u.r.Exact {
+			u.addKey(key, removed, stored)
 		}
 	}
 }
 
-// endBefore ends the page. The next one begins with p.
-func (u *undoPlanner) endBefore(p pastVersion) {
-	u.plan.Next = slices.Concat(table.U64(u.began), p.removed.bytes(), []byte(p.key))
+// undoCursor names a step. With only a key, it names the first step of that key.
+type undoCursor struct {
+	key     string
+	copy    order    // of a copy to remove
+	missing position // of a past version to put back
 }
 
-// addKey adds the steps for one key: that for its current version, and then those for its other missing versions. past
-// has the versions that were removed after u.at, the oldest first. There must be room for one step.
-func (u *undoPlanner) addKey(key string, past []pastVersion) {
-	cur := table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key))
+// token returns the value of PlanUndo.After for the page that begins with a step.
+func (u *undoPlanner) token(next undoCursor) []byte {
+	return slices.Concat(table.U64(u.began), next.copy.bytes(), next.missing.bytes(), []byte(next.key))
+}
+
+// endsBefore ends the page if it has no room for the next step, and reports whether the page has ended.
+func (u *undoPlanner) endsBefore(next undoCursor) bool {
+	if u.plan.Next == nil && len(u.plan.Steps) == u.limit {
+		u.plan.Next = u.token(next)
+	}
+	return u.plan.Next != nil
+}
+
+// start returns the first step of the key that no earlier page has.
+func (k keyUndo) start() undoCursor {
+	if k.cur.key == k.from.key {
+		return k.from
+	}
+	return undoCursor{key: k.cur.key}
+}
+
+// addKey adds the steps for one key: that for its current version, those that remove copies, and those for its other
+// missing versions. past has the versions that were removed after u.at, the oldest first. There must be room for one
+// step.
+func (u *undoPlanner) addKey(key string, past []pastVersion, stored storedVersions) {
+	cur := latest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key)))
 	if cur != nil {
 		cur.Blocks, cur.Parts = nil, nil
 	}
-	planned := map[uint64]bool{} // by serial
-	k := keyUndo{undoPlanner: u, past: past, cur: period{pastVersion{bucket: u.bucket.Id, key: key}, cur}}
+	k := keyUndo{undoPlanner: u, past: past, stored: stored}
+	k.cur = period{pastVersion{bucket: u.bucket.Id, key: key}, cur}
 	k.to, k.firstChange = k.target()
-	begins := key != u.from.key || u.from.removed == (position{}) // no earlier page has steps of this key
-	if begins && k.isShared() {
-		addToSample(u.plan.Shared, key)
-	}
-	if step := k.step(); step != nil {
-		// The step of a key that was written during the undo fails, like that of one that is written later.
-		step.Replaces, step.Restore.IfGeneration = cur != nil, min(cur.GetGeneration(), u.began)
-		if u.bucket.Versioning == "" {
-			step.Refusal = errorResponse(u.c.checkKept(u.bucket, cur, present))
-		}
-		planned[step.Version.Serial] = true
-		if begins {
-			k.addStep(step)
-		}
+	step := k.step()
+	if k.start() == (undoCursor{key: key}) {
+		k.addCurrent(step)
 	}
 	if u.bucket.Versioning == "" || u.source != u.bucket {
 		return
 	}
-	first, _ := slices.BinarySearchFunc(past, u.from.row(),
-		func(p pastVersion, row []byte) int { return bytes.Compare(p.row(), row) })
-	for _, name := range past[first:] {
-		p := u.read(name)
-		if planned[p.version.Serial] || !k.isMissing(p) || u.wouldHide(p.version, cur) {
+	if k.start().missing == (position{}) {
+		k.addRemovals(step)
+	}
+	k.addMissing(step)
+}
+
+// addCurrent adds the step for the current version, which may be nil, and notes what the undo leaves as it is.
+func (k keyUndo) addCurrent(step *ompb.UndoStep) {
+	cur := k.cur.version
+	if k.isShared() {
+		addToSample(k.plan.Shared, k.cur.key)
+	}
+	if k.stored.relabelled || k.isRelabelled(step.GetVersion()) {
+		addToSample(k.plan.Relabelled, k.cur.key)
+	}
+	if step == nil || k.removalReplaces(step) {
+		return
+	}
+	// The step of a key that was written during the undo fails, like that of one that is written later.
+	step.Replaces, step.Restore.IfGeneration = cur != nil, min(cur.GetGeneration(), k.began)
+	step.Restore.OnlyContent = k.isImpersonated(step.Version)
+	if k.bucket.Versioning == "" {
+		step.Refusal = errorResponse(k.c.checkKept(k.bucket, cur, present))
+	}
+	k.addStep(step)
+}
+
+// isRelabelled reports whether v, which may be nil, existed at the moment and has got other tags or another ACL since.
+func (u *undoPlanner) isRelabelled(v *ompb.KeyInfo) bool {
+	return v.GetRelabelledIndex() > u.at && v.WrittenIndex <= u.at
+}
+
+// addMissing adds the steps that put versions back. current is the step for the current version, or nil.
+func (k keyUndo) addMissing(current *ompb.UndoStep) {
+	planned := map[uint64]bool{} // by serial
+	if current != nil && !k.isImpersonated(current.Version) && !k.removalReplaces(current) {
+		planned[current.Version.Serial] = true
+	}
+	first, _ := slices.BinarySearchFunc(k.past, k.start().missing.bytes(),
+		func(p pastVersion, from []byte) int { return bytes.Compare(p.removed.bytes(), from) })
+	for _, name := range k.past[first:] {
+		p := k.read(name)
+		if planned[p.version.Serial] || !k.isMissing(p) || k.wouldHide(p.version, k.cur.version) {
 			continue
 		}
-		if len(u.plan.Steps) == u.limit {
-			u.endBefore(name)
+		if k.endsBefore(undoCursor{key: name.key, missing: name.removed}) {
 			return
 		}
-		step := u.restoreStep(p, present)
+		step := k.restoreStep(p, present)
 		step.Restore.Noncurrent, planned[p.version.Serial] = true, true
 		k.addStep(step)
 	}

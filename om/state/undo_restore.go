@@ -37,10 +37,14 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 
 // restore carries out a step. The past stays as it was.
 //
-// Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers.
+// Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers and copies from
+// another store.
 func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	if err := checkKey(r.Key); err != nil {
 		return err
+	}
+	if len(r.CopyOrder) == orderSize {
+		return c.removeCopy(b, r.Key, decodeOrder(r.CopyOrder))
 	}
 	why, v, cur := c.cause(), c.toRestore(b, r), c.current(b, r.Key)
 	switch {
@@ -71,7 +75,7 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 // Appends are cut only off a copy, because a shortened version would occupy the place of the whole one.
 func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
 	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
-	if r.DeletedId == 0 {
+	if r.DeletedId == 0 && !r.OnlyContent {
 		var marker *ompb.KeyInfo
 		top := c.newest(b, v.Key)
 		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
@@ -138,7 +142,8 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 // checkKept returns an error if v, which may be nil, would be lost if an undo removed it at a raft index.
 func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
 	h := c.history(b)
-	if v == nil || v.DeleteMarker || c.windowOpen(h) || pinned(h, max(v.CurrentSince, v.Generation), index) {
+	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
+	if v == nil || v.DeleteMarker || c.windowOpen(h) || inSnapshot {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidBucketState,

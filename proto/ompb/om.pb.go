@@ -5755,16 +5755,17 @@ type KeyInfo struct {
 	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
 	// itself keep them.
-	WrittenIndex  uint64 `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
-	WrittenNs     int64  `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
-	AddedIndex    uint64 `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`       // raft index at which the bucket got this version
-	Generation    uint64 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                         // for conditions: added_index, or the raft index of the last append
-	CurrentSince  uint64 `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"` // raft index at which it last became the current version, or else added_index
-	Writer        string `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                  // the actor (see Request) who made it current; "": the owner
-	ByUndo        bool   `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                   // an undo made it current
-	AddedBy       string `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                 // the actor who added it at added_index; "": the writer
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WrittenIndex    uint64 `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
+	WrittenNs       int64  `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
+	AddedIndex      uint64 `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
+	Generation      uint64 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
+	CurrentSince    uint64 `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
+	RelabelledIndex uint64 `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
+	Writer          string `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
+	ByUndo          bool   `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
+	AddedBy         string `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who added it at added_index; "": the writer
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *KeyInfo) Reset() {
@@ -6003,6 +6004,13 @@ func (x *KeyInfo) GetGeneration() uint64 {
 func (x *KeyInfo) GetCurrentSince() uint64 {
 	if x != nil {
 		return x.CurrentSince
+	}
+	return 0
+}
+
+func (x *KeyInfo) GetRelabelledIndex() uint64 {
+	if x != nil {
+		return x.RelabelledIndex
 	}
 	return 0
 }
@@ -16114,6 +16122,7 @@ type UndoPlan struct {
 	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                             // keys that stay because they were created after `at`, and that were overwritten
 	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has another object there
 	Shared        *KeySample             `protobuf:"bytes,621,opt,name=shared,proto3" json:"shared,omitempty"`                           // keys that `by` and another user have changed, and that keep the change of the other
+	Relabelled    *KeySample             `protobuf:"bytes,3,opt,name=relabelled,proto3" json:"relabelled,omitempty"`                     // keys with an object of `at` whose tags or ACL have changed since, and stay so
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16193,6 +16202,13 @@ func (x *UndoPlan) GetTaken() *KeySample {
 func (x *UndoPlan) GetShared() *KeySample {
 	if x != nil {
 		return x.Shared
+	}
+	return nil
+}
+
+func (x *UndoPlan) GetRelabelled() *KeySample {
+	if x != nil {
+		return x.Relabelled
 	}
 	return nil
 }
@@ -16353,6 +16369,8 @@ type KeyToRestore struct {
 	Noncurrent     bool                   `protobuf:"varint,6,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`                         // only put it back among the versions of its key; if_generation is ignored
 	Delete         bool                   `protobuf:"varint,470,opt,name=delete,proto3" json:"delete,omitempty"`                               // restore the absence of the key
 	DeletedId      uint64                 `protobuf:"varint,471,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`        // as in PlanUndo
+	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete and noncurrent: order_ns and serial of a copy from another store to remove
+	OnlyContent    bool                   `protobuf:"varint,8,opt,name=only_content,json=onlyContent,proto3" json:"only_content,omitempty"`    // a new version gets the content, and the past version itself returns in a later step
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -16441,6 +16459,20 @@ func (x *KeyToRestore) GetDeletedId() uint64 {
 		return x.DeletedId
 	}
 	return 0
+}
+
+func (x *KeyToRestore) GetCopyOrder() []byte {
+	if x != nil {
+		return x.CopyOrder
+	}
+	return nil
+}
+
+func (x *KeyToRestore) GetOnlyContent() bool {
+	if x != nil {
+		return x.OnlyContent
+	}
+	return false
 }
 
 // RestoreKeys makes past versions current again, with their metadata, owners, ACLs, locks and
@@ -19240,7 +19272,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xbd\b\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xe8\b\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19284,7 +19316,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
 	"generation\x12#\n" +
-	"\rcurrent_since\x18\x1d \x01(\x04R\fcurrentSince\x12\x16\n" +
+	"\rcurrent_since\x18\x1d \x01(\x04R\fcurrentSince\x12)\n" +
+	"\x10relabelled_index\x18( \x01(\x04R\x0frelabelledIndex\x12\x16\n" +
 	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
 	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\x12\x19\n" +
 	"\badded_by\x18  \x01(\tR\aaddedBy\"P\n" +
@@ -20268,7 +20301,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
 	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\x12$\n" +
-	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\xa6\x02\n" +
+	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\xdb\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -20279,7 +20312,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"shortLived\x12*\n" +
 	"\x05newer\x18\xd7\x03 \x01(\v2\x13.ozone.om.KeySampleR\x05newer\x12*\n" +
 	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\x12,\n" +
-	"\x06shared\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\x06shared\"7\n" +
+	"\x06shared\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\x06shared\x123\n" +
+	"\n" +
+	"relabelled\x18\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
+	"relabelled\"7\n" +
 	"\tKeySample\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\tR\x05first\"\x98\x02\n" +
@@ -20292,7 +20328,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
 	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
-	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\x87\x02\n" +
+	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\xc9\x02\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -20304,7 +20340,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"noncurrent\x12\x17\n" +
 	"\x06delete\x18\xd6\x03 \x01(\bR\x06delete\x12\x1e\n" +
 	"\n" +
-	"deleted_id\x18\xd7\x03 \x01(\x04R\tdeletedId\"\xb3\x01\n" +
+	"deleted_id\x18\xd7\x03 \x01(\x04R\tdeletedId\x12\x1d\n" +
+	"\n" +
+	"copy_order\x18\a \x01(\fR\tcopyOrder\x12!\n" +
+	"\fonly_content\x18\b \x01(\bR\vonlyContent\"\xb3\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12*\n" +
@@ -21114,46 +21153,47 @@ var file_ompb_om_proto_depIdxs = []int32{
 	171, // 344: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
 	171, // 345: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
 	171, // 346: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	173, // 347: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 348: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	226, // 349: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 350: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 351: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	226, // 352: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 353: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 354: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 355: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 356: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 357: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 358: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 359: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 360: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 361: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 362: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 363: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 364: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 365: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 366: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 367: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 368: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 369: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 370: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 371: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 372: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 373: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 374: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	240, // 375: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 376: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 377: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 378: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	241, // 379: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	241, // 380: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 381: ozone.om.operation:type_name -> ozone.om.Operation
-	382, // [382:382] is the sub-list for method output_type
-	382, // [382:382] is the sub-list for method input_type
-	381, // [381:382] is the sub-list for extension type_name
-	379, // [379:381] is the sub-list for extension extendee
-	0,   // [0:379] is the sub-list for field type_name
+	171, // 347: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	173, // 348: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 349: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	226, // 350: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 351: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 352: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	226, // 353: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 354: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 355: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 356: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 357: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 358: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 359: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 360: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 361: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 362: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 363: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 364: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 365: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 366: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 367: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 368: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 369: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 370: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 371: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 372: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	14,  // 373: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 374: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 375: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	240, // 376: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 377: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 378: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 379: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	241, // 380: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	241, // 381: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 382: ozone.om.operation:type_name -> ozone.om.Operation
+	383, // [383:383] is the sub-list for method output_type
+	383, // [383:383] is the sub-list for method input_type
+	382, // [382:383] is the sub-list for extension type_name
+	380, // [380:382] is the sub-list for extension extendee
+	0,   // [0:380] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

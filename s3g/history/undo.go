@@ -62,6 +62,7 @@ type undoPage struct {
 	Before, After, By string // an exact undo of this user's changes between these moments takes this page back
 	Incomplete        bool   // see client.UndoPlan
 	ShortLived, Newer client.KeySample
+	Relabelled        client.KeySample
 }
 
 // change is a change of a key that is undone.
@@ -88,7 +89,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	plan.Steps = slices.DeleteFunc(plan.Steps, func(s client.UndoStep) bool { return !selected.has(s.Version.Key) })
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
-		Incomplete: plan.Incomplete, ShortLived: plan.ShortLived, Newer: plan.Newer,
+		Incomplete: plan.Incomplete, ShortLived: plan.ShortLived, Newer: plan.Newer, Relabelled: plan.Relabelled,
 	}
 	var allowed []client.UndoStep
 	var results []*change // of these
@@ -167,7 +168,11 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 	o.Bucket = b
 	put := putOf(r, &o, step.Replaces)
 	if o.DeleteMarker || step.Deletes {
-		return s.Access.Allow(put, on, "s3:DeleteObject", put.KeyRef())
+		ref := put.KeyRef()
+		if step.Deletes && step.Noncurrent {
+			ref.VersionID = cmp.Or(o.VersionID, "null")
+		}
+		return s.Access.Allow(put, on, "s3:DeleteObject", ref)
 	}
 	if b.ObjectOwnership == authz.BucketOwnerEnforced { // the ACL has no effect
 		o.ACL = nil

@@ -72,11 +72,12 @@ const previewed = 20_000, named = 200; // objects
 
 /** Reads what an undo would do. */
 async function preview(s3, bucket, options) {
-  const found = { changes: [], shortLived: 0, newer: 0 };
+  const found = { changes: [], shortLived: 0, newer: 0, relabelled: 0 };
   for await (const page of pages(s3, bucket, { ...options, preview: true })) {
     found.changes.push(...page.Changes);
     found.shortLived += page.ShortLived.Count;
     found.newer += page.Newer.Count;
+    found.relabelled += page.Relabelled.Count;
     found.incomplete = page.Incomplete;
     if ((found.more = !!page.Next) && found.changes.length >= previewed) break;
   }
@@ -84,7 +85,7 @@ async function preview(s3, bucket, options) {
 }
 
 /** Returns the elements that show a preview, and selection, which returns the keys that the user has chosen in it. */
-function previewList({ changes, more, newer, incomplete: partial }, enable) {
+function previewList({ changes, more, newer, relabelled, incomplete: partial }, enable) {
   const possible = changes.filter(c => !c.Error), denied = skipped(changes.filter(c => c.Error));
   const every = h('input', { type: 'checkbox', checked: true }), boxes = new Map(), sum = h('strong');
   const chosen = c => (boxes.get(c.Key) ?? every).checked;
@@ -109,6 +110,7 @@ function previewList({ changes, more, newer, incomplete: partial }, enable) {
     elements: [
       possible.length ? [h('p', {}, sum), list] : !denied && h('p', { class: 'dim' }, 'Nothing comes back with these choices.'),
       newer > 0 && h('p', { class: 'dim' }, `${count(newer, 'object')} did not exist yet and ${newer > 1 ? 'were' : 'was'} replaced later. Choose a later time for ${newer > 1 ? 'them' : 'it'}.`),
+      relabelled > 0 && h('p', { class: 'warn' }, `The tags or ACLs of ${count(relabelled, 'object')} have changed since, and are not undone.`),
       denied && h('p', { class: 'warn' }, denied), partial && h('p', { class: 'warn' }, incomplete),
     ].flat().filter(Boolean),
     selection: () => ({ [every.checked ? 'Skip' : 'Only']: [...boxes].filter(([, box]) => box.checked !== every.checked).map(([key]) => key) }),

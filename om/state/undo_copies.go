@@ -1,0 +1,112 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// The writer of a copy from another store chooses its date and its id, so the copy can pose as any version of its key.
+// An exact undo therefore moves the copies that have arrived since its moment to the history.
+
+// isCopy reports whether the writer of v, which may be nil, has chosen its date or its id. A head is not enough.
+func isCopy(v *ompb.KeyInfo) bool {
+	_, own := parseVersionID(v.GetVersionId())
+	return v.GetImported() || (v.GetVersionId() != "" && !own)
+}
+
+// storedVersions summarizes the versions that a key has now. Only an exact undo reads them.
+type storedVersions struct {
+	count      int
+	copies     []order       // of the versions that the undo removes, the oldest first
+	survivor   *ompb.KeyInfo // the head of the newest other version, or nil
+	relabelled bool          // see isRelabelled
+}
+
+// takeVersions moves the walk beyond the versions of a key.
+func (u *undoPlanner) takeVersions(w *versionWalk, key string) (s storedVersions) {
+	for ; w.key() == key; s.count++ {
+		v := w.take()
+		if u.isUndone(v) && isCopy(u.c.findByOrder(u.bucket, key, orderOf(v))) {
+			s.copies = append(s.copies, orderOf(v))
+		} else {
+			s.survivor, s.relabelled = cmp.Or(s.survivor, v), s.relabelled || u.isRelabelled(v)
+		}
+	}
+	slices.Reverse(s.copies)
+	return s
+}
+
+// isUndone reports whether the arrival of a version in a bucket with versioning is among the changes to undo.
+func (u *undoPlanner) isUndone(v *ompb.KeyInfo) bool {
+	selected := author(v) == u.r.By || (u.r.By == "" && !u.plan.Incomplete)
+	return u.bucket.Versioning != "" && selected && v.Generation > u.at && v.Generation <= min(u.until, u.began)
+}
+
+// isImpersonated reports whether one of the copies has taken the id of v. v can return only after that copy has gone.
+func (k keyUndo) isImpersonated(v *ompb.KeyInfo) bool {
+	if len(k.stored.copies) == 0 {
+		return false
+	}
+	holder := k.c.find(k.bucket, v.Key, versionName(v))
+	return !sameVersion(holder, v) && slices.Contains(k.stored.copies, orderOf(holder))
+}
+
+// removalReplaces reports whether the removal of the copies is to take the place of a step for the current version.
+// That matters if the newest copy is dated ahead: a version above that copy would hide the copies that follow.
+func (k keyUndo) removalReplaces(step *ompb.UndoStep) bool {
+	if len(k.stored.copies) == 0 {
+		return false
+	}
+	newest, next := k.c.newest(k.bucket, k.cur.key), k.stored.survivor
+	switch {
+	case !slices.Contains(k.stored.copies, orderOf(newest)) || newest.OrderNs <= newest.WrittenNs:
+		return false
+	case next != nil && next.Generation >= k.firstChange:
+		return k.r.By != "" && author(next) != k.r.By
+	case step.Restore.Delete:
+		return next == nil || next.DeleteMarker
+	}
+	return sameObject(next, step.Version)
+}
+
+// addRemovals adds the steps that remove the copies. step is that for the current version, or nil. The version that
+// is to be the newest of the key stays.
+func (k keyUndo) addRemovals(step *ompb.UndoStep) {
+	var newest *ompb.KeyInfo
+	if step == nil {
+		newest = k.c.newest(k.bucket, k.cur.key)
+	} else if !step.Restore.Delete {
+		newest = step.Version
+	}
+	for _, o := range k.stored.copies {
+		if o == orderOf(newest) || o.older(k.start().copy) {
+			continue
+		}
+		v := k.c.findByOrder(k.bucket, k.cur.key, o)
+		if v == nil || k.endsBefore(undoCursor{key: v.Key, copy: o}) {
+			return
+		}
+		v.Blocks, v.Parts = nil, nil
+		k.plan.Steps = append(k.plan.Steps, &ompb.UndoStep{
+			Restore: &ompb.KeyToRestore{Key: v.Key, Delete: true, Noncurrent: true, CopyOrder: o.bytes()},
+			Version: v, RemovedNs: v.WrittenNs, RemovedBy: author(v),
+			Refusal: errorResponse(k.c.checkKept(k.bucket, v, present)),
+		})
+	}
+}
+
+// removeCopy carries out a step of addRemovals.
+func (c *call) removeCopy(b *ompb.BucketInfo, key string, o order) error {
+	v := c.findByOrder(b, key, o)
+	switch {
+	case v == nil:
+		return nil
+	case !isCopy(v):
+		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
+	}
+	return c.change(b, c.cause(), edit{old: v, event: notification.RemovedDelete})
+}

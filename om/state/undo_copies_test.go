@@ -1,0 +1,113 @@
+package state
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// A forged version has the size 1.
+func TestExactUndoRemovesForgedVersions(t *testing.T) {
+	for _, user := range []string{"", "mallory"} {
+		for _, limit := range []uint32{0, 1, 2} {
+			m := versionedMachine(t)
+			older, current := m.putAs("app", 10), m.putAs("app", 20)
+			at := m.thisState()
+			for _, forged := range []copied{
+				{date: 5, local: 1},
+				{date: 6, marker: true},
+				{id: versionid.Dashed(older), date: 7, local: 2},
+				{id: versionid.Dashed(current), local: 3},
+			} {
+				m.must(by("mallory", forged.request()))
+			}
+			for range 2 {
+				m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: user, Exact: true, Limit: limit})
+				m.wantVersions(20, 20, 10)
+			}
+			for id, size := range map[string]uint64{older: 10, current: 20} {
+				v := m.must(ompb.New(&ompb.GetKey{Ref: ref("bkt"), Key: "k", VersionId: id})).GetKey().Key
+				if v.Size != size {
+					t.Errorf("the id of the version with the size %d names %v", size, v)
+				}
+			}
+			m.wantFreed()
+		}
+	}
+}
+
+func TestExactUndoRemovesAForgedVersionOfADeletedKey(t *testing.T) {
+	m := versionedMachine(t)
+	m.removed(remove("bkt", "k"))
+	m.must(by("mallory", copied{date: 4, local: 1}.request()))
+	at := m.thisState()
+	m.must(by("replication", copied{date: 5, local: 2}.request()))
+	want := m.versionsOf()
+	m.must(by("mallory", copied{date: 6, local: 3}.request()))
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+	if got := m.versionsOf(); !slices.Equal(got, want) {
+		t.Errorf("the versions are %v, want %v", got, want)
+	}
+}
+
+func TestExactUndoFailsForALockedCopy(t *testing.T) {
+	m := versionedMachine(t)
+	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{}}))
+	m.putAs("app", 10)
+	at := m.thisState()
+	m.hold("bkt", "k", m.must(copied{date: 5, local: 1}.request()).GetKey().Key.VersionId, true, "")
+	plan := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+	errs := m.must(restoreKeys(ref("bkt"), plan.Steps)).GetRestores().Errors
+	if len(errs) != 1 || errs[0].Code != string(ozerr.KeyLocked) {
+		t.Error(errs)
+	}
+	m.wantVersions(10, 1)
+}
+
+// The true copy arrives before or after the undo, and must be the current version in both cases.
+func TestExactUndoOfACopyThatIsDatedAhead(t *testing.T) {
+	for _, arrivesFirst := range []bool{false, true} {
+		m := versionedMachine(t)
+		m.putAs("app", 10)
+		at := m.thisState()
+		m.must(by("mallory", copied{date: m.now + int64(10*time.Minute), local: 1}.request()))
+		replica := by("replication", commit("bkt", "k", nil, block(20, 20)))
+		replica.GetCommitKey().ModifiedNs = m.now
+		if arrivesFirst {
+			m.must(replica)
+		}
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+		if !arrivesFirst {
+			m.must(replica)
+		}
+		m.wantVersions(20, 10)
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+		m.wantVersions(20, 10)
+	}
+}
+
+func TestUndoNamesObjectsWithNewTagsOrACLs(t *testing.T) {
+	m := undoMachine(t)
+	for i, key := range []string{"deleted", "public", "tagged", "tagged before"} {
+		m.put("bkt", key, uint64(i+1))
+	}
+	m.must(tag("tagged before"))
+	at := m.thisState()
+	m.put("bkt", "new", 5)
+	for _, key := range []string{"deleted", "new", "tagged"} {
+		m.must(tag(key))
+	}
+	m.must(remove("bkt", "deleted"))
+	public := &ompb.ACL{Grants: []*ompb.Grant{{Uri: "all", Permission: "READ"}}}
+	m.must(ompb.New(&ompb.SetKeyACL{Ref: ref("bkt"), Key: "public", Acl: public}))
+	for exact, want := range map[bool]uint64{false: 1, true: 3} {
+		got := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: exact}).Relabelled
+		if got.Count != want || got.First != "deleted" {
+			t.Errorf("exact %v: %v, want %d keys", exact, got, want)
+		}
+	}
+}
