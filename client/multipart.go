@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -95,11 +96,7 @@ type UploadListing struct {
 // its parts. For the algorithms that S3 added later, the caller of CompleteUpload computes it,
 // because all oms must store the same value, even those that do not know the algorithm.
 func CombinesChecksum(algorithm string) bool {
-	switch algorithm {
-	case "", "CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256":
-		return true
-	}
-	return false
+	return algorithm == "" || partsums.Supports(algorithm)
 }
 
 // CreateUpload starts a multipart upload.

@@ -22,8 +22,8 @@ import (
 
 func newOMCommand(s *cli.Session) *cobra.Command {
 	var names []string
-	for _, t := range table.Tables() {
-		names = append(names, t.Name)
+	for _, t := range omTables() {
+		names = append(names, t.name)
 	}
 	return &cobra.Command{
 		Use:   "om <directory or backup> <table>",
@@ -41,12 +41,12 @@ The tables are ` + strings.Join(names, ", ") + `.
 			if i < 0 {
 				return cli.Usagef("unknown table %q; the tables are %s", args[1], strings.Join(names, ", "))
 			}
-			return runOM(args[0], table.Tables()[i], s)
+			return runOM(args[0], omTables()[i], s)
 		},
 	}
 }
 
-func runOM(path string, t table.Dumped, s *cli.Session) error {
+func runOM(path string, t omTable, s *cli.Session) error {
 	if err := dataformat.CheckDir(path); err != nil {
 		return err
 	}
@@ -84,17 +84,17 @@ func unpack(path, dir string) error {
 	return errors.Join(err, stream.Close())
 }
 
-func dump(db *table.DB, t table.Dumped, s *cli.Session) error {
+func dump(db *table.DB, t omTable, s *cli.Session) error {
 	view, write := db.View(), lines(s.Out)
 	defer view.Discard()
 	var failed error
-	t.Dump(view, func(key string, m proto.Message) bool {
+	t.scan(view, func(key []byte, m proto.Message) bool {
 		var row []byte
 		if row, failed = protojson.Marshal(m); failed == nil {
 			failed = write.Encode(struct {
 				Key string          `json:"key"`
 				Row json.RawMessage `json:"row"`
-			}{key, row})
+			}{readable(key), row})
 		}
 		return failed == nil
 	})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"google.golang.org/protobuf/proto"
 )
@@ -82,12 +83,12 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 				Number: 1, Size: k.Size, Etag: k.Etag, Checksums: k.Checksums, Salt: k.Encryption.GetSalt(),
 			}}
 		}
-		isComposite := func(s *ompb.Checksum) bool { return s.Type == composite }
+		isComposite := func(s *ompb.Checksum) bool { return s.Type == partsums.Composite }
 		if slices.ContainsFunc(k.Checksums, isComposite) {
-			k.Checksums = joinChecksums(k.Checksums, k.Parts...)
+			k.Checksums = partsums.Join(k.Checksums, k.Parts...)
 		}
 		k.Appends = &ompb.Appends{}
-		if _, err := countParts(k.Appends, slices.Concat(k.Parts, added)...); err != nil {
+		if _, err := partsums.ExtendETag(k.Appends, slices.Concat(k.Parts, added)...); err != nil {
 			return nil, err
 		}
 	}
@@ -95,9 +96,9 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 		return nil, ozerr.New(ozerr.TooManyParts, "the key has %d parts; a copy of it has one", k.Appends.Parts)
 	}
 	p.Number = k.Appends.Last + 1
-	k.Checksums = joinChecksums(k.Checksums, &ompb.Part{Size: k.Size, Checksums: k.Checksums}, p)
+	k.Checksums = partsums.Join(k.Checksums, &ompb.Part{Size: k.Size, Checksums: k.Checksums}, p)
 	k.Size += p.Size
-	k.Etag, err = countParts(k.Appends, p)
+	k.Etag, err = partsums.ExtendETag(k.Appends, p)
 	return append(added, p), err
 }
 
@@ -126,7 +127,7 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	case before.Single:
 		k.Parts, k.Checksums = nil, k.Parts[0].Checksums
 	default:
-		k.Checksums = joinChecksums(k.Parts[0].Checksums, k.Parts...)
+		k.Checksums = partsums.Join(k.Parts[0].Checksums, k.Parts...)
 	}
 	return k
 }
@@ -134,22 +135,4 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 // appendsAfter returns the index in k.Parts of the first part that was appended after a raft index, or -1.
 func appendsAfter(k *ompb.KeyInfo, at uint64) int {
 	return slices.IndexFunc(k.Parts, func(p *ompb.Part) bool { return p.Before.GetIndex() > at })
-}
-
-// joinChecksums returns the checksums of the concatenated parts. This is possible only for CRCs.
-// Others are left out.
-func joinChecksums(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) {
-	infos := make([]*ompb.PartInfo, len(parts))
-	for i, p := range parts {
-		infos[i] = &ompb.PartInfo{Number: p.Number, Size: p.Size, Checksums: p.Checksums}
-	}
-	for _, s := range sums {
-		if a, ok := algorithmOf(s.Algorithm); !ok || a.poly == 0 {
-			continue
-		}
-		if sum, err := combine(s.Algorithm, fullObject, infos); err == nil && sum != nil {
-			joined = append(joined, sum)
-		}
-	}
-	return joined
 }

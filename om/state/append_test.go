@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -31,7 +32,7 @@ func summed(req *ompb.Request, content string) *ompb.Request {
 
 func crcOf(content string) *ompb.Checksum {
 	sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE([]byte(content)))
-	return &ompb.Checksum{Algorithm: "CRC32", Type: fullObject, Value: base64.StdEncoding.EncodeToString(sum)}
+	return &ompb.Checksum{Algorithm: "CRC32", Type: partsums.FullObject, Value: base64.StdEncoding.EncodeToString(sum)}
 }
 
 // An append changes the bytes of an object and what depends on them, and nothing else.
@@ -147,12 +148,12 @@ func TestAppendToAnUpload(t *testing.T) {
 		}
 		m.must(more)
 		k := m.must(get("bkt", "k")).GetKey().Key
-		if sum := k.Checksums; len(sum) != 1 || sum[0].Value != crcOf(big+"yz!").Value || sum[0].Type != fullObject || !strings.HasSuffix(k.Etag, "-3") {
+		if sum := k.Checksums; len(sum) != 1 || sum[0].Value != crcOf(big+"yz!").Value || sum[0].Type != partsums.FullObject || !strings.HasSuffix(k.Etag, "-3") {
 			t.Errorf("%s %v", k.Etag, sum)
 		}
 	}
 	whole := commit("bkt", "sha", nil, block(5, 1))
-	whole.GetCommitKey().Checksums = []*ompb.Checksum{{Algorithm: "SHA256", Type: fullObject, Value: "x"}}
+	whole.GetCommitKey().Checksums = []*ompb.Checksum{{Algorithm: "SHA256", Type: partsums.FullObject, Value: "x"}}
 	m.must(whole)
 	m.must(appendAt("bkt", "sha", 1, block(6, 1)))
 	if k := m.must(get("bkt", "sha")).GetKey().Key; len(k.Checksums) != 0 || len(k.Parts[0].Checksums) != 1 {

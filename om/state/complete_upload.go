@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -80,11 +81,11 @@ func checkPartList(parts []*ompb.Part) error {
 // checkListedChecksums checks that the request repeats the checksum of every part, which AWS
 // requires for composite checksums.
 func checkListedChecksums(u *ompb.UploadInfo, listed []*ompb.Part) error {
-	if u.ChecksumAlgorithm == "" || checksumType(u.ChecksumAlgorithm, u.ChecksumType) != composite {
+	if u.ChecksumAlgorithm == "" || partsums.TypeOrDefault(u.ChecksumAlgorithm, u.ChecksumType) != partsums.Composite {
 		return nil
 	}
 	for _, p := range listed {
-		if checksumOf(p.Checksums, u.ChecksumAlgorithm) == "" {
+		if partsums.Value(p.Checksums, u.ChecksumAlgorithm) == "" {
 			return ozerr.New(ozerr.InvalidRequest, "The upload was created using a %s checksum. The "+
 				"complete request must include the checksum for each part. It was missing for part %d in the request.",
 				strings.ToLower(u.ChecksumAlgorithm), p.Number)
@@ -108,7 +109,7 @@ func listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*ompb.PartInfo
 			return nil, ozerr.New(ozerr.InvalidPart, "part %d has a different etag", want.Number)
 		}
 		for _, sum := range want.Checksums {
-			if checksumOf(p.Checksums, sum.Algorithm) != sum.Value {
+			if partsums.Value(p.Checksums, sum.Algorithm) != sum.Value {
 				return nil, ozerr.New(ozerr.InvalidPart, "part %d has a different %s checksum",
 					want.Number, sum.Algorithm)
 			}
@@ -159,12 +160,12 @@ func assemble(u *upload, r *ompb.CompleteUpload, parts []*ompb.PartInfo) (*ompb.
 		return nil, ozerr.New(ozerr.InvalidRequest, "the parts have %d bytes, but the request expects %d", k.Size,
 			*r.ExpectedSize)
 	}
-	etag, err := countParts(&ompb.Appends{}, k.Parts...)
+	etag, err := partsums.ExtendETag(&ompb.Appends{}, k.Parts...)
 	if err != nil {
 		return nil, err
 	}
 	k.Etag = cmp.Or(r.Etag, etag)
-	if k.Checksums, err = objectChecksums(u.info, r.Checksums, parts); err != nil {
+	if k.Checksums, err = partsums.OfUpload(u.info, r.Checksums, parts); err != nil {
 		return nil, err
 	}
 	if r.GatewayChecksum != nil {

@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -42,7 +43,7 @@ func TestStoredVersionsHaveAllFields(t *testing.T) {
 		acl        = &ompb.ACL{Owner: "alice", Grants: []*ompb.Grant{{Uri: "u", Permission: "READ"}}}
 		retention  = &ompb.Retention{Mode: "COMPLIANCE", UntilNs: m.now * 2}
 		encryption = &ompb.Encryption{Kind: "SSE-S3", Algorithm: "AES256", Chunk: 4096, Overhead: 16}
-		sums       = []*ompb.Checksum{{Algorithm: "CRC32", Value: "AAAAAA==", Type: fullObject}}
+		sums       = []*ompb.Checksum{{Algorithm: "CRC32", Value: "AAAAAA==", Type: partsums.FullObject}}
 	)
 	commit := &ompb.CommitKey{
 		Ref:         ref("locked"),
@@ -68,7 +69,7 @@ func TestStoredVersionsHaveAllFields(t *testing.T) {
 		Key:               "u",
 		Meta:              meta,
 		ChecksumAlgorithm: "CRC32",
-		ChecksumType:      fullObject,
+		ChecksumType:      partsums.FullObject,
 		Acl:               acl,
 		Retention:         retention,
 		LegalHold:         true,

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -27,7 +28,7 @@ func newHostile(t *testing.T) *hostile {
 	h := &hostile{
 		texts: []string{
 			"", "bkt", "new", "k", "k", "other", "a\x00b", "\x00", "null", "*", enabled, suspended, governance, compliance, "ONE", "THREE",
-			"CRC32", "CRC64NVME", "SHA256", fullObject, composite, "AAAAAA==", "notification", "lifecycle", "policy", "alice", "q", "FULL_CONTROL",
+			"CRC32", "CRC64NVME", "SHA256", partsums.FullObject, partsums.Composite, "AAAAAA==", "notification", "lifecycle", "policy", "alice", "q", "FULL_CONTROL",
 			"BucketOwnerEnforced", "SSE-S3", "/", strings.Repeat("l", 1024), strings.Repeat("\u00e9", 40_000), strings.Repeat("x", 1<<20),
 			strings.Repeat("0", 32), strings.Repeat("f", 32), strings.Repeat("0", 48),
 		},

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -340,7 +341,7 @@ func TestPastOfAnAppendedObject(t *testing.T) {
 		req := appendAt("bkt", "k", n*10, block(2*n+1, 20), block(2*n+2, 6))
 		op := req.GetCommitKey()
 		op.Size, op.Encryption = 10, &ompb.Encryption{Kind: "SSE-S3", Chunk: 4096, Overhead: 16, Salt: []byte{byte(n)}}
-		op.Checksums = []*ompb.Checksum{{Algorithm: "CRC32", Value: "AAAAAQ==", Type: fullObject}}
+		op.Checksums = []*ompb.Checksum{{Algorithm: "CRC32", Value: "AAAAAQ==", Type: partsums.FullObject}}
 		m.must(req)
 		want, points = append(want, m.must(get("bkt", "k")).GetKey().Key), append(points, m.thisState())
 	}

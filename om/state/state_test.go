@@ -5,15 +5,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/minio/crc64nvme"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -128,41 +127,9 @@ func (m *machine) upload(key string, sizes ...uint64) (string, []*ompb.Part) {
 
 func TestMultipartETag(t *testing.T) {
 	// md5("a"), md5("b"); echo -n | md5sum of the two binary digests.
-	got, err := countParts(&ompb.Appends{}, &ompb.Part{Etag: md5Hex("a")}, &ompb.Part{Etag: md5Hex("b")})
+	got, err := partsums.ExtendETag(&ompb.Appends{}, &ompb.Part{Etag: md5Hex("a")}, &ompb.Part{Etag: md5Hex("b")})
 	if want := md5Hex("\x0c\xc1\x75\xb9\xc0\xf1\xb6\xa8\x31\xc3\x99\xe2\x69\x77\x26\x61", "\x92\xeb\x5f\xfe\xe6\xae\x2f\xec\x3a\xd7\x1c\x77\x75\x31\x57\x8f") + "-2"; got != want || err != nil {
 		t.Errorf("%s, want %s, %v", got, want, err)
-	}
-}
-
-func TestCombineCRC(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	data := make([]byte, 100_000)
-	for i := range data {
-		data[i] = byte(r.Uint32())
-	}
-	b32 := func(table uint32) func([]byte) []byte {
-		return func(b []byte) []byte {
-			return binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, crc32.MakeTable(table)))
-		}
-	}
-	sums := map[string]func([]byte) []byte{
-		"CRC32": b32(crc32.IEEE), "CRC32C": b32(crc32.Castagnoli),
-		"CRC64NVME": func(b []byte) []byte { return binary.BigEndian.AppendUint64(nil, crc64nvme.Checksum(b)) },
-	}
-	for name, sum := range sums {
-		for range 20 {
-			var parts []*ompb.PartInfo
-			for at := 0; at < len(data); {
-				n := min(r.IntN(40_000), len(data)-at)
-				value := base64.StdEncoding.EncodeToString(sum(data[at : at+n]))
-				parts = append(parts, &ompb.PartInfo{Size: uint64(n), Checksums: []*ompb.Checksum{{Algorithm: name, Value: value}}})
-				at += n
-			}
-			got, err := combine(name, fullObject, parts)
-			if want := base64.StdEncoding.EncodeToString(sum(data)); err != nil || got.Value != want {
-				t.Fatalf("%s of %d parts: %v %v, want %s", name, len(parts), got, err, want)
-			}
-		}
 	}
 }
 
@@ -190,11 +157,11 @@ func TestCompleteChecksums(t *testing.T) {
 	m.wants(do(value, "AAAAAA=="), ozerr.BadDigest)
 	want := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE([]byte{1, 2, 3, 4})))
 	got := m.must(do(value, want)).GetKey().Key.Checksums
-	if len(got) != 1 || got[0].Value != want+"-1" || got[0].Type != composite {
+	if len(got) != 1 || got[0].Value != want+"-1" || got[0].Type != partsums.Composite {
 		t.Errorf("%v", got)
 	}
 	m.wants(&ompb.Request{Op: &ompb.Request_CreateUpload{CreateUpload: &ompb.CreateUpload{
-		Ref: ref("bkt"), Key: "k", ChecksumAlgorithm: "SHA256", ChecksumType: fullObject,
+		Ref: ref("bkt"), Key: "k", ChecksumAlgorithm: "SHA256", ChecksumType: partsums.FullObject,
 	}}}, ozerr.InvalidRequest)
 }
 

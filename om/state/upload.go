@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -56,7 +57,7 @@ func uploadResponse(u *ompb.UploadInfo) *ompb.Response {
 func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Response, error) {
 	asked := &ompb.KeyInfo{Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold}
 	err := errors.Join(checkKey(r.Key), checkMeta(r.Meta), checkShort(c.req.User, r.GatewayChecksum, r.Initiator),
-		checkAlgorithm(r.ChecksumAlgorithm, r.ChecksumType),
+		partsums.CheckAlgorithm(r.ChecksumAlgorithm, r.ChecksumType),
 		checkEncryption(b, r.Encryption), checkForeignID(b, r.VersionId), checkProtection(b, asked, c.earliest()))
 	if err != nil {
 		return nil, err
@@ -67,8 +68,9 @@ func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Res
 	id := append(binary.BigEndian.AppendUint64(nil, uint64(c.now())), c.req.Entropy...)
 	u := &upload{bucket: b, key: r.Key, id: id, info: &ompb.UploadInfo{
 		InitiatedNs: c.now(), Owner: c.req.User, Meta: r.Meta,
-		ChecksumAlgorithm: r.ChecksumAlgorithm, ChecksumType: checksumType(r.ChecksumAlgorithm, r.ChecksumType),
-		Encryption: r.Encryption, Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
+		ChecksumAlgorithm: r.ChecksumAlgorithm,
+		ChecksumType:      partsums.TypeOrDefault(r.ChecksumAlgorithm, r.ChecksumType),
+		Encryption:        r.Encryption, Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
 		GatewayChecksum: r.GatewayChecksum, VersionId: r.VersionId, Initiator: r.Initiator,
 	}}
 	if table.Uploads.Has(c.tx, u.row()) || table.Completed.Has(c.tx, u.row()) {

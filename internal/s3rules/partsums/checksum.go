@@ -1,4 +1,5 @@
-package state
+// Package partsums computes the ETag and the checksums of an object from those of its parts, as AWS does.
+package partsums
 
 import (
 	"crypto/sha1"
@@ -15,9 +16,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// The types of checksums: over the bytes of the object, or over the checksums of its parts.
 const (
-	fullObject = "FULL_OBJECT"
-	composite  = "COMPOSITE"
+	FullObject = "FULL_OBJECT"
+	Composite  = "COMPOSITE"
 )
 
 // algorithm describes how one of AWS's checksum algorithms combines the values of parts
@@ -44,8 +46,14 @@ func algorithmOf(name string) (algorithm, bool) {
 	return algorithm{}, false
 }
 
-// checkAlgorithm checks that the algorithm exists and supports the type. Both may be "".
-func checkAlgorithm(name, typ string) error {
+// Supports reports whether this package can combine the checksums of an algorithm, such as "CRC32".
+func Supports(name string) bool {
+	_, ok := algorithmOf(name)
+	return ok
+}
+
+// CheckAlgorithm checks that the algorithm exists and supports the type. Both may be "".
+func CheckAlgorithm(name, typ string) error {
 	if name == "" && typ == "" {
 		return nil
 	}
@@ -53,26 +61,26 @@ func checkAlgorithm(name, typ string) error {
 	switch {
 	case !ok:
 		return ozerr.New(ozerr.InvalidRequest, "unknown checksum algorithm %q", name)
-	case typ == "", typ == fullObject && a.poly != 0, typ == composite && a.hash != nil:
+	case typ == "", typ == FullObject && a.poly != 0, typ == Composite && a.hash != nil:
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "checksum algorithm %s does not support type %q", name, typ)
 }
 
-// checksumType returns typ, or the algorithm's default: composite if it supports that.
-func checksumType(name, typ string) string {
+// TypeOrDefault returns typ, or the algorithm's default: composite if it supports that.
+func TypeOrDefault(name, typ string) string {
 	a, ok := algorithmOf(name)
 	switch {
 	case typ != "" || !ok:
 		return typ
 	case a.hash == nil:
-		return fullObject
+		return FullObject
 	}
-	return composite
+	return Composite
 }
 
-// checksumOf returns the value of the named algorithm, or "".
-func checksumOf(sums []*ompb.Checksum, name string) string {
+// Value returns the value of the named algorithm, or "".
+func Value(sums []*ompb.Checksum, name string) string {
 	for _, s := range sums {
 		if s.Algorithm == name {
 			return s.Value
@@ -81,10 +89,10 @@ func checksumOf(sums []*ompb.Checksum, name string) string {
 	return ""
 }
 
-// objectChecksums computes the object's checksums from those of its parts: the one that the
+// OfUpload computes the object's checksums from those of its parts: the one that the
 // upload was created with, and those that the client expects, which must match. If a part
 // has no value for an algorithm, the object has none either, and an expected one is an error.
-func objectChecksums(u *ompb.UploadInfo, expected []*ompb.Checksum, parts []*ompb.PartInfo) ([]*ompb.Checksum, error) {
+func OfUpload(u *ompb.UploadInfo, expected []*ompb.Checksum, parts []*ompb.PartInfo) ([]*ompb.Checksum, error) {
 	var out []*ompb.Checksum
 	if u.ChecksumAlgorithm != "" {
 		sum, err := combine(u.ChecksumAlgorithm, u.ChecksumType, parts)
@@ -101,9 +109,9 @@ func objectChecksums(u *ompb.UploadInfo, expected []*ompb.Checksum, parts []*omp
 			typ = u.ChecksumType
 		}
 		if typ == "" {
-			typ = fullObject // clients can compute it without knowing the parts
+			typ = FullObject // clients can compute it without knowing the parts
 		}
-		if err := checkAlgorithm(want.Algorithm, typ); err != nil {
+		if err := CheckAlgorithm(want.Algorithm, typ); err != nil {
 			return nil, err
 		}
 		sum, err := combine(want.Algorithm, typ, parts)
@@ -116,7 +124,7 @@ func objectChecksums(u *ompb.UploadInfo, expected []*ompb.Checksum, parts []*omp
 			return nil, ozerr.New(ozerr.BadDigest, "the object's %s checksum is %s, not %s", want.Algorithm, sum.Value,
 				want.Value)
 		}
-		if checksumOf(out, sum.Algorithm) == "" {
+		if Value(out, sum.Algorithm) == "" {
 			out = append(out, sum)
 		}
 	}
@@ -137,7 +145,7 @@ func combine(name, typ string, parts []*ompb.PartInfo) (*ompb.Checksum, error) {
 	}
 	values := make([][]byte, 0, len(parts))
 	for _, p := range parts {
-		text := checksumOf(p.Checksums, name)
+		text := Value(p.Checksums, name)
 		if text == "" {
 			return nil, nil
 		}
@@ -147,7 +155,7 @@ func combine(name, typ string, parts []*ompb.PartInfo) (*ompb.Checksum, error) {
 		}
 		values = append(values, v)
 	}
-	if typ == fullObject {
+	if typ == FullObject {
 		return &ompb.Checksum{
 				Algorithm: name, Type: typ, Value: base64.StdEncoding.EncodeToString(a.concat(values, parts)),
 			},
@@ -182,4 +190,22 @@ func integer(v []byte) (n uint64) {
 		n = n<<8 | uint64(b)
 	}
 	return n
+}
+
+// Join returns the checksums of the concatenated parts. This is possible only for CRCs.
+// Others are left out.
+func Join(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) {
+	infos := make([]*ompb.PartInfo, len(parts))
+	for i, p := range parts {
+		infos[i] = &ompb.PartInfo{Number: p.Number, Size: p.Size, Checksums: p.Checksums}
+	}
+	for _, s := range sums {
+		if a, ok := algorithmOf(s.Algorithm); !ok || a.poly == 0 {
+			continue
+		}
+		if sum, err := combine(s.Algorithm, FullObject, infos); err == nil && sum != nil {
+			joined = append(joined, sum)
+		}
+	}
+	return joined
 }

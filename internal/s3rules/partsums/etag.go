@@ -1,4 +1,4 @@
-package state
+package partsums
 
 import (
 	"crypto/md5"
@@ -10,9 +10,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// countParts adds parts to a, and returns the ETag of the object. As in AWS, it consists of the MD5 of
+// ExtendETag adds parts to a, and returns the ETag of the object. As in AWS, it consists of the MD5 of
 // the parts' binary MD5s, and of their number.
-func countParts(a *ompb.Appends, parts ...*ompb.Part) (string, error) {
+func ExtendETag(a *ompb.Appends, parts ...*ompb.Part) (string, error) {
 	h := md5.New()
 	if len(a.EtagHash) > 0 {
 		if err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(a.EtagHash); err != nil {
