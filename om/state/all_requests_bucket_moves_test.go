@@ -158,8 +158,9 @@ func (t *trial) createSnapshot() {
 }
 
 func (t *trial) changeSnapshot() {
-	bucket, name := t.target().ref(), oneOf(t, trialSnapshots()...)
-	if len(t.read(&ompb.ListSnapshots{Ref: bucket}).GetSnapshots().GetSnapshots()) == 0 {
+	bucket := t.target().ref()
+	name := oneOf(t, t.read(&ompb.ListSnapshots{Ref: bucket}).GetSnapshots().GetSnapshots()...).GetName()
+	if name == "" {
 		t.createSnapshot()
 		return
 	}

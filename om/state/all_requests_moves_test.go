@@ -59,7 +59,7 @@ func (t *trial) writeMany()          { t.writeRun(t.target()) }
 func (t *trial) deleteManyVersions() { t.prune(t.target()) }
 
 // churn plans the next steps, in which one key gets and loses versions in turn.
-func (t *trial) churn() { t.churnAt(t.target()) }
+func (t *trial) churn() { oneOf(t, t.churnAt, t.rotateAt)(t.target()) }
 
 func (t *trial) churnAt(at target) {
 	now := func() target { return target{t.seen.named(at.info.Name), at.key} }
@@ -69,13 +69,29 @@ func (t *trial) churnAt(at target) {
 	t.planned = append(t.planned, func() { t.habit.write(t, now()) })
 }
 
+// rotateAt plans steps that each delete all versions of a key but the oldest or the newest few, and write a new one.
+func (t *trial) rotateAt(at target) {
+	keepsNewest, kept := t.chance(50), oneOf(t, 1, 1, 2)
+	for range 20 {
+		t.planned = append(t.planned, func() {
+			now := target{t.seen.named(at.info.Name), at.key}
+			versions := slices.Clone(now.versions[at.key])
+			if keepsNewest {
+				slices.Reverse(versions)
+			}
+			t.deleteVersions(now, versions[:max(len(versions)-kept, 0)])
+			t.habit.write(t, now)
+		})
+	}
+}
+
 // exhaust is churn by a caller who tries to use up the range of dates, in a bucket that keeps versions.
 func (t *trial) exhaust() {
 	t.habit = t.newHabit()
 	t.habit.dates = t.datesTowardsAnEnd()
 	at := target{t.seen.named(t.habit.bucket), t.habit.key}
 	t.send(setVersions(at.info.Name, enabled))
-	t.churnAt(at)
+	oneOf(t, t.churnAt, t.rotateAt)(at)
 }
 
 // writeRun writes many versions of one key, like an import, or a program that saves its state often.
