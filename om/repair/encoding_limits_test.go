@@ -142,3 +142,30 @@ func TestShardsWithoutAListedBlockAreNotConvertedForEver(t *testing.T) {
 		t.Errorf("the unlisted blocks stay, after the orders %v: %s", c.given, c.describe())
 	}
 }
+
+// Before the fence, only an attempt shows that each shard has a piece of another failed write. The pieces stay, and the
+// work goes on as soon as om lists a block.
+func TestOrdersWithoutAResultAreNotRepeated(t *testing.T) {
+	for name, scheme := range map[string]string{"rebuild": rs22, "encode": rs32, "decode": "none"} {
+		t.Run(name, func(t *testing.T) {
+			c := encoded(t, "abcde", rs22, 1)
+			c.listed[1], c.cfg.EncodeMinSize = 0, 0
+			for i := range 4 {
+				c.shard(1, i).blocks = 2 << i
+			}
+			if c.setScheme(scheme); scheme == rs22 {
+				c.member(1, 3).wipe()
+			}
+			c.pass(30 * time.Minute)
+			clear(c.given)
+			if c.pass(time.Hour); len(c.given) > 0 || c.report().Encoding.Degraded.GetContainers() > 0 {
+				t.Fatalf("the orders %v are repeated: %s", c.given, c.describe())
+			}
+			c.listed[1] = twelveBlocks
+			for i := range 3 {
+				c.shard(1, i).blocks = twelveBlocks
+			}
+			c.settle(scheme)
+		})
+	}
+}

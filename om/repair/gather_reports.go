@@ -81,6 +81,7 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 		Arriving:           s.arriving[info.Id],
 		Checking:           check != nil,
 		Lacks:              s.missing.has(info.Id),
+		Fruitless:          s.running.isFruitless(info.Id),
 	}
 	s.addShards(&c)
 	if info.Encoding != nil {
@@ -89,7 +90,7 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 		s.describeReplicated(&c, listed)
 	}
 	// Without a listed block, a conversion would never get a result, and would keep the check from removing the others.
-	if c.Goal = s.goal(&c); info.Fenced && c.Goal.Scheme != c.Scheme() && !listed() {
+	if c.Goal = s.goal(&c); c.OnlyListedBlocksCount() && c.Goal.Scheme != c.Scheme() && !listed() {
 		c.Goal.Scheme = c.Scheme()
 	}
 	return c

@@ -95,18 +95,19 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		wishes:          &wishes{containers: map[uint64]containerBuckets{}},
 	}
 	m.running = &running{
-		cfg:      cfg,
-		log:      log,
-		view:     view,
-		nodes:    nodes,
-		orders:   orders,
-		now:      func() time.Time { return m.now() },
-		damage:   m.damage,
-		missing:  m.missing,
-		ended:    m.RunSoon,
-		tasks:    map[replicaKey]*task{},
-		failures: map[replicaKey]failure{},
-		verified: map[heldKey]contentID{},
+		cfg:       cfg,
+		log:       log,
+		view:      view,
+		nodes:     nodes,
+		orders:    orders,
+		now:       func() time.Time { return m.now() },
+		damage:    m.damage,
+		missing:   m.missing,
+		ended:     m.RunSoon,
+		tasks:     map[replicaKey]*task{},
+		failures:  map[replicaKey]failure{},
+		verified:  map[heldKey]contentID{},
+		fruitless: map[uint64]bool{},
 	}
 	m.last.Store(&assessment{tally: &tally{ReplicationReport: &ompb.ReplicationReport{}}})
 	return m

@@ -29,10 +29,11 @@ type running struct {
 	missing *missingIndex
 	ended   func() // called after each order that has ended
 
-	mu       sync.Mutex
-	tasks    map[replicaKey]*task
-	failures map[replicaKey]failure
-	verified map[heldKey]contentID // replicas and shards that were compared with om's list
+	mu        sync.Mutex
+	tasks     map[replicaKey]*task
+	failures  map[replicaKey]failure
+	verified  map[heldKey]contentID // replicas and shards that were compared with om's list
+	fruitless map[uint64]bool       // containers of which a rebuild or a conversion has found no block
 }
 
 // replicaKey identifies a container's replica on a node.
@@ -259,11 +260,14 @@ func (r *running) expire(now time.Time) {
 	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })
 }
 
-// forget removes what is known of the comparisons of some replicas and shards.
+// forget removes what earlier orders have shown about some replicas and shards, or whole containers.
 func (r *running) forget(gone func(heldKey) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.verified, func(p heldKey, _ contentID) bool { return gone(p) })
+	maps.DeleteFunc(r.fruitless, func(id uint64, _ bool) bool {
+		return gone(heldKey{replicaKey: replicaKey{container: id}})
+	})
 }
 
 // copied returns the finished copies and rebuilds.
@@ -294,6 +298,14 @@ func (r *running) cameToNothing(p replicaKey, t *task) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.giveUp(p, t, r.now())
+	r.fruitless[p.container] = true
+}
+
+// isFruitless reports whether a task for a container has come to nothing.
+func (r *running) isFruitless(container uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fruitless[container]
 }
 
 // inOrder returns the sorted keys of a map, so that the order of steps is reproducible.

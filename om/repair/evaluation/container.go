@@ -43,6 +43,7 @@ type Container struct {
 	MaintenanceMinimum int
 	Checking           bool // its replicas are about to be compared with om's list
 	Lacks              bool // om lists blocks that no replica has, or too few shards
+	Fruitless          bool // a rebuild or a conversion has found no block that can be read
 
 	// Shards lists the members of an encoded container, in order. None of its Replicas is a member.
 	Shards        []Shard
@@ -51,6 +52,10 @@ type Container struct {
 	LeastExposure int     // that its shards could have on the nodes in service
 	Goal          Goal
 }
+
+// OnlyListedBlocksCount reports whether no block that om does not list is worth a copy: after the fence none can be
+// committed, and after a fruitless order none can be read. Only the fence allows their removal.
+func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fruitless }
 
 // DomainsWithout returns the failure domains of all members but the dead ones and the given node.
 func (c *Container) DomainsWithout(node string) (domains []fleet.FailureDomain) {

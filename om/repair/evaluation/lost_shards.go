@@ -68,7 +68,7 @@ func (c *Container) ShardsElsewhere() int {
 // evaluateEncoded keeps the shards of a closed container complete.
 func (j *evaluator) evaluateEncoded() {
 	need := j.Scheme().Data
-	if !j.Listed && (j.Info.Fenced || count(j.Shards, Shard.hasBlocks) < need) {
+	if !j.Listed && (j.OnlyListedBlocksCount() || count(j.Shards, Shard.hasBlocks) < need) {
 		j.Health = Empty // else a slow writer may still commit a block
 		j.dropEncoding()
 		return
