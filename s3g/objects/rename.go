@@ -114,6 +114,8 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 	if src.Key = key; named && rest != "" {
 		if _, err := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on)); storage.Absent(err) {
 			src.Key = rest
+		} else if err != nil {
+			return src, err
 		}
 	}
 	// With a slash at the end, the client could mean all keys with the prefix.
