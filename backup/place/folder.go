@@ -57,7 +57,7 @@ func (f folder) put(ctx context.Context, name string, data []byte, _ time.Time) 
 }
 
 func (f folder) write(name string, data []byte) error {
-	if err := makeFolder(filepath.Dir(f.path(name))); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Dir(f.path(name)), 0o700); err != nil {
 		return err
 	}
 	err := atomicfile.ReplaceFile(f.path(name), data, atomicfile.Sync)
@@ -65,20 +65,6 @@ func (f folder) write(name string, data []byte) error {
 		_ = os.Remove(f.path(name) + ".tmp") // it may have filled the disk
 	}
 	return err
-}
-
-// makeFolder creates a folder and those above it, durably.
-func makeFolder(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := makeFolder(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return atomicfile.Sync(filepath.Dir(dir))
 }
 
 func (f folder) get(ctx context.Context, name, _ string, off, n int64) ([]byte, error) {

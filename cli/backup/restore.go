@@ -164,7 +164,7 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 		}
 	}()
 	// From here on, no store starts in these folders until the metadata are complete.
-	if err := os.MkdirAll(filepath.Join(r.Dir, raftnode.BuildingDir), 0o750); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Join(r.Dir, raftnode.BuildingDir), 0o750); err != nil {
 		return restore.Result{}, err
 	}
 	for path, content := range keys {
@@ -205,7 +205,7 @@ func prepare(folders, ignored []string) (free []uint64, err error) {
 			return nil, fmt.Errorf("%s: %w", dir, err)
 		}
 		var stat syscall.Stat_t
-		if err := cmp.Or(os.MkdirAll(dir, 0o750), syscall.Stat(dir, &stat)); err != nil {
+		if err := cmp.Or(atomicfile.MkdirAll(dir, 0o750), syscall.Stat(dir, &stat)); err != nil {
 			return nil, err
 		}
 		usage, err := vfs.Disk{}.Usage(dir)

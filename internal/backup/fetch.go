@@ -68,7 +68,7 @@ func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
 	if want.Term > 0 && first.GetId() != changesID { // om no longer has the changes
 		return "", h, ErrNeedsBase
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return "", h, err
 	}
 	f, err := os.CreateTemp(dir, "incoming-*.tmp")

@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
@@ -132,6 +133,9 @@ func (d *Disk) examine(o *Options) (err error) {
 func (d *Disk) claim() (err error) {
 	if d.root != nil {
 		return nil
+	}
+	if err := atomicfile.MkdirAll(d.Path, 0o750); err != nil {
+		return err
 	}
 	if d.lock, err = dirlock.Acquire(d.Path); err != nil {
 		return err

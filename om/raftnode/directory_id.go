@@ -33,6 +33,9 @@ func lockDir(dir string) (*dirlock.Lock, error) {
 	if err := dataformat.CheckDir(dir); err != nil {
 		return nil, err
 	}
+	if err := atomicfile.MkdirAll(dir, 0o750); err != nil {
+		return nil, err
+	}
 	return dirlock.Acquire(dir)
 }
 

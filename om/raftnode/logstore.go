@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
 // ErrCorruptLog means that the checksum of a log record does not match. Such a node must not
@@ -44,7 +45,7 @@ type logStore struct {
 type recordWriter interface{ StoreLogs([]*raft.Log) error }
 
 func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	meta := &metadb.BoltMetaDB{}

@@ -46,7 +46,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 	if err := os.RemoveAll(building); err != nil { // from an interrupted attempt
 		return err
 	}
-	if err := os.MkdirAll(building, 0o750); err != nil {
+	if err := atomicfile.MkdirAll(building, 0o750); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
 // snapshots is raft's snapshot store. Its newest snapshot is only a checkpoint: a small file which
@@ -43,7 +45,7 @@ const (
 )
 
 func openSnapshots(dir string, logs *logStore) (*snapshots, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := atomicfile.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	for _, left := range []string{spoolFile, incomingFile} {

@@ -69,7 +69,7 @@ func Open(dir string, o Options) (*DB, error) {
 	}
 	unverified, err := verifyTables(dir, o)
 	if err == nil && !o.ReadOnly {
-		err = removeEmptyLogs(dir)
+		err = errors.Join(atomicfile.MkdirAll(dir, 0o700), removeEmptyLogs(dir))
 	}
 	db := &DB{
 		dir:     dir,

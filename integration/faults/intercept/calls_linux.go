@@ -15,6 +15,8 @@ type Call struct {
 	Kind   string // such as "write", which stands for all system calls that write
 	Path   string // absolute
 	Effect Effect
+	From   string // the present path of a file that is renamed or linked to Path
+	Flags  int    // with which a file is opened
 }
 
 // Effect says what a call does to its file system, and so which errors it can get.
@@ -92,9 +94,15 @@ type notification struct {
 // decode returns the call of a notification. Its path is not absolute if the call is about a socket or a pipe.
 func (n *notification) decode(known systemCall) Call {
 	call := Call{Kind: known.kind, Path: known.file(n), Effect: known.effect}
-	if flags := n.args[2]; n.number == unix.SYS_OPENAT && flags&unix.O_CREAT != 0 {
+	switch known.kind {
+	case "open":
+		call.Flags = int(n.args[2])
+	case "rename", "link":
+		call.From = n.pathAt(0)
+	}
+	if call.Flags&unix.O_CREAT != 0 {
 		call.Kind, call.Effect = "create", Allocates
-	} else if n.number == unix.SYS_OPENAT && flags&unix.O_ACCMODE != unix.O_RDONLY {
+	} else if call.Flags&unix.O_ACCMODE != unix.O_RDONLY {
 		call.Kind, call.Effect = "open-to-write", Changes
 	}
 	return call

@@ -61,7 +61,7 @@ func LoadOrCreate(path string) (key []byte, created bool, err error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, false, err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return nil, false, fmt.Errorf("create key file: %w", err)
 	}
 	if created, err = atomicfile.CreateFile(path, New()); err != nil {

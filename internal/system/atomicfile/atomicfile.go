@@ -18,6 +18,26 @@ func Sync(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
+// MkdirAll is like os.MkdirAll, and makes the name of each new directory durable. Without that, a power loss may take
+// away all files in the directory. A parent without read permission cannot be synced, and is skipped.
+func MkdirAll(dir string, mode fs.FileMode) error {
+	parent := filepath.Dir(filepath.Clean(dir))
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
+		return os.MkdirAll(dir, mode)
+	}
+	if err := MkdirAll(parent, mode); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, mode); err != nil {
+		return err
+	}
+	if err := Sync(parent); err != nil && !errors.Is(err, fs.ErrPermission) {
+		_ = os.Remove(dir) // so that the next attempt does not take the directory for durable
+		return err
+	}
+	return nil
+}
+
 // ReplaceFile atomically replaces the content of the file at path. After a crash the file has
 // its old or its new content. When ReplaceFile returns nil, the new content is durable. It uses
 // the temporary file path+".tmp". sync is Sync, or a replacement in tests.
