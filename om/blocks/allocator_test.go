@@ -3,10 +3,14 @@ package blocks
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -32,5 +36,66 @@ func TestDatanodeFillsWhileAContainerIsCreated(t *testing.T) {
 	_, err := a.lease(t.Context(), allocRequest{count: 1, replication: "ONE", factor: 1, min: 1})
 	if !errors.Is(err, ozerr.DiskFull) || created != 1 {
 		t.Errorf("after %d containers: %v", created, err)
+	}
+}
+
+// healthyNodes returns datanodes with room, each on a machine of its own.
+func healthyNodes(names ...string) (*fleet.View, *fleet.Registry) {
+	now := time.Now()
+	view := fleet.NewView(fleet.DefaultConfig(), func() time.Time { return now })
+	nodes := fleet.NewRegistry(view)
+	for _, name := range names {
+		dn := &commonpb.Node{Id: name, Host: name, Address: name + ":9859"}
+		nodes.Put(&ompb.NodeInfo{Node: dn})
+		view.Heartbeat(&dnpb.Heartbeat{Node: dn, Capacity: 1 << 40, Remaining: 1 << 39})
+	}
+	return view, nodes
+}
+
+// agreeable returns a log that creates every container and reserves every id.
+func agreeable() proposeFunc {
+	next := uint64(0)
+	return func(_ context.Context, req *ompb.Request) (*ompb.Response, error) {
+		next++
+		if c := req.GetCreateContainer(); c != nil {
+			return &ompb.Response{Result: &ompb.Response_Container{Container: &ompb.ContainerInfo{Id: next,
+				Replication: c.Replication, Nodes: c.Nodes, Scheme: c.Scheme, Encoding: c.Encoding}}}, nil
+		}
+		reserved := &ompb.IDRange{First: next, End: next + req.GetReserveIds().GetCount()}
+		next = reserved.End
+		return &ompb.Response{Result: &ompb.Response_Ids{Ids: reserved}}, nil
+	}
+}
+
+// TestEveryLeaseSurvivesALoss: whatever the scheme is and however many datanodes have failed, a write is acknowledged
+// only with a replica or a piece to spare. Its container has the full parity, as far as datanodes are left.
+func TestEveryLeaseSurvivesALoss(t *testing.T) {
+	cfg, names, log := DefaultConfig(), strings.Fields("a b c d e f g h i"), agreeable()
+	view, nodes := healthyNodes(names...)
+	m := &Manager{cfg: cfg, view: view, nodes: nodes, alloc: newAllocator(&cfg, view, nodes, ids.New("block", 7, log), log)}
+	leased := map[uint64]bool{}
+	for scheme, parity := range map[string]int{"none": 2, "rs-2-2-1024k": 2, "rs-4-2-1024k": 2, "rs-6-3-1024k": 3} {
+		for working := 2; working <= len(names); working++ {
+			for _, small := range []bool{false, true} {
+				req := &ompb.AllocateBlocks{Count: 3, Replication: "THREE", Scheme: scheme, Small: small,
+					ExcludeNodes: names[working:]}
+				leases, err := m.Allocate(t.Context(), req)
+				if err != nil {
+					t.Fatalf("%v: %v", req, err)
+				}
+				for _, l := range leases.Leases {
+					needed, holders := max(int(l.Encoding.GetData()), 1), map[string]bool{}
+					for _, n := range l.Replicas {
+						if !slices.Contains(req.ExcludeNodes, n.Id) {
+							holders[n.Id] = true
+						}
+					}
+					if int(l.MinReplicas) <= needed || len(holders)-needed < min(parity, working-1) || leased[l.Id.Local] {
+						t.Errorf("%v gets %v", req, l)
+					}
+					leased[l.Id.Local] = true
+				}
+			}
+		}
 	}
 }

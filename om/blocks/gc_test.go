@@ -1,6 +1,7 @@
 package blocks
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -191,6 +192,33 @@ func TestShortGrace(t *testing.T) {
 	for _, want := range []bool{true, false} {
 		if err := g.step(t.Context(), now.Add(2*time.Hour), node.View); err != nil || m.SetShort(false) != want {
 			t.Errorf("another step at once: %v, want %v; %v", !want, want, err)
+		}
+	}
+}
+
+// Each case has one reason to delete nothing yet, although the grace period of the blocks is over.
+func TestNothingIsDeletedInDoubt(t *testing.T) {
+	later := time.Now().Add(2 * time.Hour)
+	for _, doubt := range []string{"none", "a new leader", "a failed read", "a reader"} {
+		g, node, blocks := freed(t)
+		switch doubt {
+		case "a new leader":
+			g.readers.since = later.Add(-g.cfg.DeleteGrace + time.Second)
+		case "a reader":
+			if err := g.readers.keep(blocks, later); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := g.step(t.Context(), later, func(read func(*table.Txn) error) error {
+			return node.View(func(tx *table.Txn) error {
+				if doubt == "a failed read" {
+					tx.Fail(errors.New(doubt))
+				}
+				return read(tx)
+			})
+		})
+		if (g.backlog > 0) != (doubt == "none") {
+			t.Errorf("with the doubt %q, %d blocks are deleted: %v", doubt, g.backlog, err)
 		}
 	}
 }

@@ -1,0 +1,168 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// TestEveryByteOfAnAnswerIsVerified damages each byte of an answer in turn, without and with its checksum.
+func TestEveryByteOfAnAnswerIsVerified(t *testing.T) {
+	const unit = 16
+	data := testBytes(4*unit+5, 1)
+	block := &commonpb.Block{BlockLength: uint64(len(data)), Crc32C: crc32c.Sum(data)}
+	for _, known := range []*unitList{nil, {unit: unit, sums: crc32c.Units(nil, data, unit)}} {
+		for _, start := range []uint64{0, unit, 4 * unit} {
+			p := piece{block: block, from: start, to: block.BlockLength}
+			accepts := func(sent, summed []byte) bool {
+				_, _, err := p.verify(&dnpb.ReadResponse{BlockLength: p.to, Unit: unit, PayloadOffset: start,
+					Checksums: crc32c.Units(nil, summed, unit)}, sent[start:], known)
+				return err == nil
+			}
+			if !accepts(data, data) {
+				t.Fatalf("the right bytes from %d on are refused", start)
+			}
+			for at := start; at < p.to; at++ {
+				wrong := slices.Clone(data)
+				if wrong[at] ^= 1; accepts(wrong, data) || accepts(wrong, wrong) {
+					t.Errorf("byte %d of an answer from %d on is not verified", at, start)
+				}
+			}
+		}
+	}
+}
+
+// forgedPieces has datanodes of which some answer with their pieces of another block of the same length.
+type forgedPieces struct {
+	*stripeWorld
+	forged int // a bit for each shard
+	other  *commonpb.BlockID
+}
+
+type forgingNode struct {
+	Blocks
+	forgedPieces
+}
+
+func (f forgedPieces) Node(n *commonpb.Node) Blocks { return forgingNode{f.stripeWorld.Node(n), f} }
+
+func (n forgingNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	if n.forged>>dnpb.Shard(req.Shard).Number()&1 == 1 {
+		req = proto.CloneOf(req)
+		req.Block = n.other
+		return n.stripeWorld.Node(n.holders(n.other)[dnpb.Shard(req.Shard).Number()].Node).Read(ctx, req, buf)
+	}
+	return n.Blocks.Read(ctx, req, buf)
+}
+
+func (w *stripeWorld) holders(id *commonpb.BlockID) (all []Holder) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, n := range w.containers[id.Container].nodes {
+		all = append(all, Holder{n, i})
+	}
+	return all
+}
+
+// TestPiecesOfAnotherBlockAreNeverReturned: such pieces agree with their checksums and their trailers. One of them does
+// no harm, and more of them lead at most to an error.
+func TestPiecesOfAnotherBlockAreNeverReturned(t *testing.T) {
+	data := testBytes(3*usualUnit+7, 1)
+	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		mustPut(t, c, "k", data)
+		mustPut(t, c, "other", testBytes(len(data), 2))
+		block, other, scheme := w.keys["k"].Blocks[0], w.keys["other"].Blocks[0], Scheme{Data: 2, Parity: 2}
+		for forged := range 1 << scheme.Shards() {
+			reader, harmless := New(w, forgedPieces{w, forged, other.Id}, DefaultConfig()), forged&(forged-1) == 0
+			for _, part := range [][2]int{{0, len(data)}, {0, 2 * usualUnit}, {usualUnit, len(data)}} {
+				got := make([]byte, part[1]-part[0])
+				err := reader.ReadStripes(block, scheme, w.holders(block.Id)).ReadAt(t.Context(), got, uint64(part[0]))
+				if (err == nil && !bytes.Equal(got, data[part[0]:part[1]])) || (err != nil && harmless) {
+					t.Errorf("the bytes %v with the forged shards %04b are wrong: %v", part, forged, err)
+				}
+			}
+			unlisted := &commonpb.Block{Id: block.Id}
+			err := reader.ReadStripes(unlisted, scheme, w.holders(block.Id)).Describe(t.Context())
+			if harmless && (err != nil || unlisted.Crc32C != block.Crc32C || unlisted.BlockLength != block.BlockLength) {
+				t.Errorf("with the forged shards %04b, the block is described as %v: %v", forged, unlisted, err)
+			}
+			_ = reader.Close()
+		}
+	})
+}
+
+// A repair gives a block up after BlockNotFound or ChecksumMismatch. So a datanode that is only away decides the error.
+func TestABlockIsNotLostWhileAShardIsAway(t *testing.T) {
+	data := testBytes(usualUnit, 1)
+	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		mustPut(t, c, "k", data)
+		block := w.keys["k"].Blocks[0]
+		for i := range 4 * 3 {
+			faults := map[int]fault{0: missing, 1: missing, 2: missing, 3: missing}
+			faults[i%4], faults[(i%4+1+i/4)%4] = healthy, failBefore
+			w.fail(faults)
+			r := c.ReadStripes(block, Scheme{Data: 2, Parity: 2}, w.holders(block.Id))
+			for _, err := range []error{r.ReadAt(t.Context(), make([]byte, len(data)), 0), r.Describe(t.Context())} {
+				if ozerr.CodeOf(err) != ozerr.Unavailable {
+					t.Errorf("with the faults %v: %v", faults, err)
+				}
+			}
+		}
+	})
+}
+
+// After these errors, a delayed copy of the request may still commit the blocks.
+func TestBlocksStayWhileTheirCommitIsUncertain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3, 3, 2)
+		c, end := w.client()
+		defer end()
+		for _, code := range []ozerr.Code{ozerr.Timeout, ozerr.Unavailable, ozerr.NotLeader, ozerr.Canceled, ozerr.Internal} {
+			w.omFault = func(req *ompb.Request) error {
+				if req.GetCommitKey() != nil || req.GetCommitPart() != nil {
+					return ozerr.New(code, "the outcome is unknown")
+				}
+				return nil
+			}
+			_, ofKey := c.PutObject(t.Context(), key, strings.NewReader("data"), PutOptions{})
+			_, ofPart := c.PutPart(t.Context(), UploadRef{KeyRef: key, ID: "id"}, 1, strings.NewReader("data"), PutOptions{})
+			if synctest.Wait(); ofKey == nil || ofPart == nil || len(w.released) > 0 {
+				t.Errorf("after %s, %v are given back: %v, %v", code, w.released, ofKey, ofPart)
+			}
+		}
+	})
+}
+
+func TestReadersRemindOMOfAllTheirBlocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3, 3, 2)
+		c, end := w.client()
+		defer end()
+		const kept = time.Minute
+		last := time.Now()
+		w.omFault = func(req *ompb.Request) error {
+			if len(req.GetKeepBlocks().GetBlocks()) == 2 && time.Since(last) <= kept/3 {
+				last = time.Now()
+			}
+			return ozerr.New(ozerr.Unavailable, "a failure does not end the reminders")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*kept)
+		defer cancel()
+		c.KeepBlocks(ctx, []*commonpb.Block{{Id: &commonpb.BlockID{Local: 1}}, {Id: &commonpb.BlockID{Local: 2}}}, kept)
+		if time.Since(last) > kept/3 {
+			t.Errorf("the last reminder in time was %v ago", time.Since(last))
+		}
+	})
+}

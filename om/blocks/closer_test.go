@@ -1,0 +1,36 @@
+package blocks
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/ids"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// A closed container is copied and converted, so no member may take blocks any more.
+func TestAContainerIsClosedOnlyAfterAllItsReplicas(t *testing.T) {
+	for _, order := range []string{"a b c", "c a b", "b c a"} {
+		view, nodes := healthyNodes("a", "b", "c")
+		orders, closed := fleet.NewOrders(ids.New("order", 10, agreeable())), false
+		c := newCloser(view, nodes, orders, func(context.Context, *ompb.Request) (*ompb.Response, error) {
+			closed = true
+			return nil, nil
+		})
+		c.add(&ompb.ContainerInfo{Id: 1, Nodes: []string{"a", "b", "c"}})
+		for node := range strings.FieldsSeq(order) {
+			if err := c.step(t.Context()); err != nil || closed {
+				t.Fatalf("the container is closed before the replica on %s: %v", node, err)
+			}
+			for _, o := range orders.Pending(node, time.Now(), 8) {
+				orders.Done(node, []uint64{o.Id})
+			}
+		}
+		if err := c.step(t.Context()); err != nil || !closed {
+			t.Errorf("the container stays open: %v", err)
+		}
+	}
+}

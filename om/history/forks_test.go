@@ -1,0 +1,58 @@
+package history
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/truetime"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestWhatKeepsAnExpiredFork(t *testing.T) {
+	for reason, keep := range map[string]func(*rig){
+		"an uncertain time": func(r *rig) { r.reading.Earliest = time.Now() },
+		"a snapshot":        func(r *rig) { r.change(ompb.New(&ompb.CreateSnapshot{Ref: ref("fork"), Name: "mine"})) },
+		"object lock": func(r *rig) {
+			r.set("fork", &ompb.SetBucket{Change: &ompb.SetBucket_Versioning{Versioning: "Enabled"}})
+			r.set("fork", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{}}})
+		},
+	} {
+		r := newRig(t)
+		r.put("one", "k")
+		r.change(ompb.New(&ompb.ForkBucket{Source: ref("one"), LifetimeNs: int64(time.Hour),
+			Bucket: &ompb.CreateBucket{Volume: "vol", Bucket: "fork"}}))
+		r.work()
+		r.reading = truetime.Certain(time.Now().Add(2 * time.Hour))
+		keep(r)
+		r.work()
+		if failure := r.read(ompb.New(&ompb.GetKey{Ref: ref("fork"), Key: "k"})).Error; failure != nil {
+			t.Errorf("in spite of %s: %v", reason, failure)
+		}
+	}
+}
+
+// During a round, another bucket may take the name of the fork, and another object that of a key.
+func TestOnlyTheForkItselfIsDeleted(t *testing.T) {
+	r := newRig(t)
+	r.put("one", "k")
+	id := r.read(ompb.New(&ompb.GetBucket{Ref: ref("one")})).GetBucket().Id
+	next := func(id uint64) *ompb.Request {
+		b := bucket{BucketHistory: &ompb.BucketHistory{Volume: "vol", Bucket: "one"}, id: id}
+		req, err := raftnode.Read(r.node, func(tx *table.Txn) *ompb.Request { return nextDeletion(tx, b) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		return req
+	}
+	if req := next(id + 1); req != nil {
+		t.Errorf("another bucket gets %v", req)
+	}
+	late := next(id)
+	r.put("one", "k")
+	r.change(late)
+	if failure := r.read(ompb.New(&ompb.GetKey{Ref: ref("one"), Key: "k"})).Error; failure != nil {
+		t.Errorf("the newer object: %v", failure)
+	}
+}
