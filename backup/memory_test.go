@@ -109,6 +109,9 @@ func (m *madeUpStore) part(req *ompb.GetBackup) (*ompb.BackupPart, error) {
 	}
 	defer file.Close()
 	if req.Id == "" {
+		if err := file.Truncate(0); err != nil { // a round that is repeated may get a shorter answer
+			return nil, err
+		}
 		first, crc := min(req.Have, 1)*m.before, crc32c.Units(nil, m.block, unit)[0]
 		h := ombackup.Header{Cluster: "c", Index: m.index, Term: 1, After: req.Have, Time: time.Now(), WithBlocks: true}
 		err = ombackup.Write(file, h, func(w io.Writer) error {

@@ -91,7 +91,8 @@ func TestHolesSpareLiveBytes(t *testing.T) {
 	keep(t, s, block(1, 3), data[:100])
 	for range 2 {
 		must(t, s.Maintain(ctx, time.Now().AddDate(0, 0, 1)))
-		for _, s := range []*store.Set{s, memSet(t, mem.Kill())} {
+		for seed := range uint64(8) {
+			s := memSet(t, mem.Crash(rand.New(rand.NewPCG(seed, 0))))
 			holds(t, s, block(1, 2), data[:unit])
 			holds(t, s, block(1, 3), data[:100])
 			if r := reportOf(s, 1); r.State == dnpb.ContainerState_UNHEALTHY {

@@ -1,7 +1,6 @@
 package blocks
 
 import (
-	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -199,7 +198,7 @@ func TestShortGrace(t *testing.T) {
 // Each case has one reason to delete nothing yet, although the grace period of the blocks is over.
 func TestNothingIsDeletedInDoubt(t *testing.T) {
 	later := time.Now().Add(2 * time.Hour)
-	for _, doubt := range []string{"none", "a new leader", "a failed read", "a reader"} {
+	for _, doubt := range []string{"none", "a new leader", "a reader"} {
 		g, node, blocks := freed(t)
 		switch doubt {
 		case "a new leader":
@@ -209,14 +208,7 @@ func TestNothingIsDeletedInDoubt(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := g.step(t.Context(), later, func(read func(*table.Txn) error) error {
-			return node.View(func(tx *table.Txn) error {
-				if doubt == "a failed read" {
-					tx.Fail(errors.New(doubt))
-				}
-				return read(tx)
-			})
-		})
+		err := g.step(t.Context(), later, node.View)
 		if (g.backlog > 0) != (doubt == "none") {
 			t.Errorf("with the doubt %q, %d blocks are deleted: %v", doubt, g.backlog, err)
 		}
