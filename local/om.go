@@ -50,6 +50,9 @@ func (c *Cluster) startOM() error {
 	}
 	cfg.Fatal, cfg.WallClock = c.omFailed, c.opts.WallClock
 	cfg.Backups = filepath.Join(c.opts.DataDir, datanodeName(1), "om-backup")
+	if cfg.SSEKeyFile, err = c.encryptionKeys(c.opts.DataDir); err != nil {
+		return err
+	}
 	s, err := om.Open(cfg, c.log("om"))
 	if err != nil {
 		return err

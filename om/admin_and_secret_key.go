@@ -23,10 +23,10 @@ type newKeyFiles struct{ admin, secret string }
 
 // openKeyFiles reads or creates the admin key and the secret key of secure mode.
 func (s *Server) openKeyFiles() error {
-	if !s.cfg.Secure {
-		return nil
+	err := s.rememberKeyFile(s.cfg.SSEKeyFile)
+	if err != nil || !s.cfg.Secure {
+		return err
 	}
-	var err error
 	if s.admin, s.newKeyFiles.admin, err = s.readKeyFile(s.cfg.AdminKeyFile, adminkey.FileName); err != nil {
 		return fmt.Errorf("om: admin key: %w", err)
 	}
@@ -54,6 +54,9 @@ func (s *Server) secretKey() (key []byte, err error) {
 func (s *Server) readKeyFile(path, fallback string) (key []byte, createdFile string, err error) {
 	path = cmp.Or(path, filepath.Join(s.cfg.Dir, fallback))
 	key, created, err := keyfile.LoadOrCreate(path)
+	if err == nil {
+		err = s.rememberKeyFile(path)
+	}
 	if !created {
 		return key, "", err
 	}

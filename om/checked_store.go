@@ -56,6 +56,9 @@ func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
 }
 
 func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error) {
+	if id == c.s.cfg.ID {
+		return c.s.scrubFiles()
+	}
 	ctx, cancel := context.WithTimeout(ctx, scrubTimeout)
 	defer cancel()
 	return c.s.member.Scrub(ctx, id)

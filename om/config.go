@@ -69,6 +69,8 @@ type Config struct {
 
 	// Backups is a folder in which a datanode keeps backups of the metadata, for the advice after damage. Optional.
 	Backups string
+	// SSEKeyFile is the key file of a gateway in this process, which the check verifies with om's own. Optional.
+	SSEKeyFile string
 
 	// Fatal is called when the log cannot be written. It must end the process;
 	// nil logs the error and exits with status 1.

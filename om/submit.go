@@ -71,7 +71,7 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 	var damage []*ompb.Finding
 	if req.GetScrub() {
-		if damage, err = s.node.Scrub(); err != nil {
+		if damage, err = s.scrubFiles(); err != nil {
 			return nil, err
 		}
 	}

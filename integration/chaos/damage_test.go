@@ -52,9 +52,8 @@ const (
 // cluster must repair everything by itself: every block of om's list is read from each datanode that
 // has it, and all oms must have the same rows at the same entry of the log.
 //
-// There is one exception: an om refuses to start if om.id does not show that the directory belongs to
-// it. Then the test follows the instructions in the message. The test mostly waits, so it uses several
-// clusters at a time. The long form is -chaos.damage=2000 -chaos.damage.clusters=3 -parallel=3.
+// The test mostly waits, so it uses several clusters at a time.
+// The long form is -chaos.damage=2000 -chaos.damage.clusters=3 -parallel=3.
 func TestDamageIsRepaired(t *testing.T) {
 	testenv.Slow(t)
 	seed := *damageSeed
@@ -333,12 +332,7 @@ func (w *damageWorld) damageOM() string {
 			w.t.Fatalf("%s: %s does not come back: %v\n%s", what, victim.Name, err, victim.Tail(4<<10))
 		}
 		victim.Kill()
-		if remedy := "om.id is damaged: delete that file"; strings.Contains(victim.Tail(4<<10), remedy) { // it cannot know to which om the directory belongs
-			w.outcomes["om that refused until its om.id was deleted"]++
-			w.must(os.Remove(filepath.Join(dir, "om.id")))
-		} else {
-			w.outcomes["om that ended itself and was started again"]++
-		}
+		w.outcomes["om that ended itself and was started again"]++
 		w.must(victim.Start())
 	}
 	w.await(what+": every om has its vote", w.st.voters)

@@ -36,11 +36,8 @@ func (m *Member) askGroup(ctx context.Context, id string) (*ompb.GroupInfo, erro
 	return resp.GetGroup(), err
 }
 
-// Scrub has an om verify its files, and returns the damage. The om may be this one.
+// Scrub has another om verify its files, and returns the damage.
 func (m *Member) Scrub(ctx context.Context, id string) ([]*ompb.Finding, error) {
-	if id == m.cfg.ID {
-		return m.node.Scrub()
-	}
 	resp, err := m.ask(ctx, id, ompb.New(&ompb.GetGroup{Scrub: true}))
 	return resp.GetGroup().GetDamage(), err
 }

@@ -8,24 +8,37 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
-// idFile is the file in a node's directory that holds a line with the format, and a line with the node's id.
+// idFile is the file in a node's directory that holds three lines: the format, the node's id, and their CRC32C.
 const idFile = "om.id"
+
+var errDamagedID = errors.New(idFile + " is damaged; a start of the om writes it again")
 
 func formatLine() string { return fmt.Sprintln("format", dataformat.Version) }
 
+func checksumLine(text string) string { return fmt.Sprintf("%08x\n", crc32c.Sum([]byte(text))) }
+
 func writeID(dir, id string) error {
-	return atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(formatLine()+id+"\n"), atomicfile.Sync)
+	text := formatLine() + id + "\n"
+	return atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(text+checksumLine(text)), atomicfile.Sync)
 }
 
 // readID returns the id of the node to which a directory belongs.
 func readID(dir string) (string, error) {
 	stored, err := os.ReadFile(filepath.Join(dir, idFile))
-	return strings.TrimSpace(strings.TrimPrefix(string(stored), formatLine())), err
+	if err != nil {
+		return "", err
+	}
+	text := string(stored[:max(len(stored)-len(checksumLine("")), 0)])
+	if string(stored) != text+checksumLine(text) {
+		return "", errDamagedID
+	}
+	return strings.TrimSpace(strings.TrimPrefix(text, formatLine())), nil
 }
 
 // lockDir locks a node's directory, unless an older build has written it.
@@ -44,14 +57,13 @@ func lockDir(dir string) (*dirlock.Lock, error) {
 func claim(dir, id string) error {
 	stored, err := readID(dir)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errDamagedID):
 		return writeID(dir, id)
 	case err != nil:
 		return err
 	case stored != id:
 		return fmt.Errorf("%s belongs to om %q, but this is %q: check that directories "+
-			"were not swapped and ozone.om.node.id did not change; otherwise %s is damaged: delete that file",
-			dir, stored, id, filepath.Join(dir, idFile))
+			"were not swapped and ozone.om.node.id did not change", dir, stored, id)
 	}
 	return nil
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +50,9 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 	if err := atomicfile.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
+	if err := checkSegmentList(dir); err != nil {
+		return nil, err
+	}
 	meta := &metadb.BoltMetaDB{}
 	var w *wal.WAL
 	err := recoverFaults(func() (err error) {
@@ -69,6 +74,16 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), s.close())
 	}
 	return s, nil
+}
+
+// checkSegmentList returns ErrDamaged if the log has lost its list of segments. raft-wal would begin an empty log.
+func checkSegmentList(dir string) error {
+	_, err := os.Stat(filepath.Join(dir, metadb.FileName))
+	segments, _ := fs.Glob(os.DirFS(dir), "*.wal") // fails only for a bad pattern
+	if errors.Is(err, fs.ErrNotExist) && len(segments) > 0 {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return nil
 }
 
 func newLogStore(log raft.LogStore, v *votes, fatal func(error), files ...io.Closer) *logStore {
@@ -146,7 +161,7 @@ func (s *logStore) verify(goOn func() bool) error {
 	}
 	for i := first; i <= last && goOn(); i++ {
 		var l raft.Log
-		if err := s.GetLog(i, &l); errors.Is(err, ErrCorruptLog) {
+		if err := s.GetLog(i, &l); errors.Is(err, ErrCorruptLog) || (err != nil && isEnvironmentError(err)) {
 			return err
 		} // other errors: the record was removed in the meantime
 	}

@@ -24,11 +24,15 @@ func (n *Node) scrubLoop() {
 	}
 	var unverified bool
 	_ = n.fsm.use(func(db *table.DB) error { unverified = db.Unverified(); return nil }) // fails only after Close
-	if unverified && n.scrub(startRest) != nil {
+	if unverified && isCorrupt(n.scrub(startRest)) {
 		return
 	}
-	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) && n.scrub(scrubRest) == nil {
+	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) && !isCorrupt(n.scrub(scrubRest)) {
 	}
+}
+
+func isCorrupt(err error) bool {
+	return errors.Is(err, table.ErrCorrupt) || errors.Is(err, ErrCorruptLog)
 }
 
 // Scrub verifies the files of the table, the log and the Journal now, in half of the disk's time. Damage of the table
@@ -44,15 +48,21 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	if n.logs.dropped.Load() != dropped {
 		add(ompb.Finding_NOTE, "the log had a damaged entry, which the tables do not need any more")
 	}
-	switch err := n.fsm.use((*table.DB).VerifyManifest); {
-	case errors.Is(err, table.ErrCorrupt) && n.cfg.Journal == nil && len(n.cfg.Peers) <= 1:
-		// Nothing could replace the table, and a backup is possible only while this process lasts.
-		add(ompb.Finding_WARNING, "the next start cannot open the tables: "+err.Error())
-	case errors.Is(err, table.ErrCorrupt):
+	switch err := n.verifyStart(); {
+	case errors.Is(err, ErrDamaged) && n.cfg.Journal == nil && len(n.cfg.Peers) <= 1:
+		// Nothing could replace the state, and a backup is possible only while this process lasts.
+		add(ompb.Finding_WARNING, "the next start may fail: "+err.Error())
+	case errors.Is(err, ErrDamaged):
 		n.cfg.Fatal(err)
 		return nil, err
 	case err != nil:
 		return nil, err
+	}
+	if id, _ := readID(n.cfg.Dir); id != n.cfg.ID {
+		if err := writeID(n.cfg.Dir, n.cfg.ID); err != nil {
+			return damage, err
+		}
+		add(ompb.Finding_NOTE, idFile+" was damaged, and is written again")
 	}
 	if n.cfg.Journal != nil {
 		more, err := n.cfg.Journal.Scrub()
@@ -69,7 +79,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 // Failed reports whether the table is damaged or closed, so that this om can answer nothing any more.
 func (n *Node) Failed() bool { return n.fsm.use((*table.DB).Err) != nil }
 
-// scrub makes one pass over the table and the log. It returns an error only for damage, which is then reported.
+// scrub makes one pass over the table and the log. It reports damage before it returns the error.
 func (n *Node) scrub(rest time.Duration) (err error) {
 	began := time.Now()
 	pace := func() bool {
@@ -87,14 +97,15 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	if err == nil {
 		err = n.logs.verify(pace)
 	}
+	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil { // the table may not need the bad entry any more
+		err = n.logs.verify(pace)
+	}
 	switch {
 	case errors.Is(err, table.ErrCorrupt): // the table reports its own failure
-		return err
 	case errors.Is(err, ErrCorruptLog):
 		n.cfg.Fatal(err)
-		return err
 	case err != nil && n.ctx.Err() == nil:
 		n.log.Warn().Err(err).Msg("could not verify the state, will retry")
 	}
-	return nil
+	return err
 }

@@ -48,7 +48,7 @@ func allMoves() []move {
 		{(*trial).purgeHistory, 1, false},
 		{(*trial).configureHistory, 1, false},
 		{(*trial).createSnapshot, 2, true},
-		{(*trial).changeSnapshot, 2, false},
+		{(*trial).changeSnapshot, 5, false},
 		{(*trial).forkBucket, 2, true},
 		{(*trial).copyFork, 2, true},
 	}

@@ -385,3 +385,41 @@ func TestEmptyValueLog(t *testing.T) {
 		t.Errorf("the row is %q", got)
 	}
 }
+
+// A misdirected write puts a block with a valid checksum in the place of another one.
+func TestMisplacedBlockIsAnError(t *testing.T) {
+	dir := testenv.FastTempDir(t)
+	db := open(t, dir)
+	tx := db.Update()
+	for i := range 10 {
+		Extra.Put(tx, fmt.Appendf(nil, "key%03d", i), make([]byte, 5000)) // fills a block
+	}
+	if err := tx.Commit(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	closed(t, db)
+	path := tableFiles(dir)[0]
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// All blocks begin with the same bytes before their key.
+	start := func(i int) int { return bytes.Index(content, fmt.Appendf(nil, "key%03d", i)) }
+	from, to, end := start(4), start(5), start(6)
+	if to-from != end-to {
+		t.Fatal("the blocks have different lengths")
+	}
+	copy(content[to:end], content[from:to])
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if db, err = Open(dir, verifyingLater()); err != nil {
+		t.Fatal(err)
+	}
+	defer abandon(db)
+	view := db.View()
+	defer view.Discard()
+	if _, found := Extra.Get(view, []byte("key005")); found || !errors.Is(view.Err(), ErrCorrupt) {
+		t.Errorf("found: %v, error: %v", found, view.Err())
+	}
+}

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -90,15 +89,6 @@ func verifyTables(dir string, o Options) (unverified bool, err error) {
 		}
 	}
 	return false, nil
-}
-
-// VerifyManifest returns ErrCorrupt if the next Open would refuse the list of the table files. The database works on.
-func (db *DB) VerifyManifest() error {
-	_, err := readManifest(db.dir, Options{})
-	if err != nil { // badger may have been appending
-		_, err = readManifest(db.dir, Options{})
-	}
-	return cmp.Or(checkManifest(db.dir), err)
 }
 
 func readManifest(dir string, o Options) (manifest badger.Manifest, err error) {

@@ -1,0 +1,99 @@
+package raftnode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/table"
+)
+
+// verifyStart opens the node's files by their names, as the next start will. A running node would not notice damage
+// there, because it has their content in memory, or has them open. It returns ErrDamaged, or an error of the
+// environment. The node changes its files meanwhile, so only an error that lasts counts.
+func (n *Node) verifyStart() (err error) {
+	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 {
+		if err = n.fsm.use((*table.DB).VerifyStart); err == nil && n.cfg.Journal == nil {
+			err = cmp.Or(n.snaps.verifyCheckpoint(), n.logs.verifySegments(filepath.Join(n.cfg.Dir, "log")))
+		}
+		if err == nil || !ticks.Sleep(n.ctx, pause) {
+			return n.ctx.Err()
+		}
+	}
+	return damage(err)
+}
+
+func (s *snapshots) verifyCheckpoint() error {
+	want, path := s.index(), filepath.Join(s.dir, checkpointFile)
+	stored, err := readCheckpoint(path)
+	if err == nil && want > 0 && (stored == nil || stored.Meta.Index < want) {
+		return fmt.Errorf("%s is missing or outdated", path)
+	}
+	return err
+}
+
+// verifySegments checks that the files of the log can be opened, and that they reach its last entry.
+func (s *logStore) verifySegments(dir string) error {
+	want, err := s.LastIndex()
+	if err != nil {
+		return err
+	}
+	segments, err := storedSegments(dir)
+	var last uint64
+	for ; err == nil && len(segments) > 0; segments = segments[1:] {
+		err = recoverFaults(func() (err error) { last, err = endOfSegment(dir, segments[0]); return err })
+	}
+	if err == nil && last < want {
+		err = fmt.Errorf("its files end at entry %d instead of %d", last, want)
+	}
+	if err != nil {
+		return fmt.Errorf("raft log %s: %w", dir, err)
+	}
+	return nil
+}
+
+// storedSegments reads raft-wal's list of segments. It opens a copy of the file, because the original is locked.
+func storedSegments(dir string) ([]types.SegmentInfo, error) {
+	content, err := os.ReadFile(filepath.Join(dir, metadb.FileName))
+	if err != nil {
+		return nil, err
+	}
+	scratch, err := os.MkdirTemp(dir, "verify-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(scratch)
+	if err := os.WriteFile(filepath.Join(scratch, metadb.FileName), content, 0o600); err != nil {
+		return nil, err
+	}
+	var meta metadb.BoltMetaDB
+	var state types.PersistentState
+	err = recoverFaults(func() (err error) { state, err = meta.Load(scratch); return err })
+	return state.Segments, errors.Join(err, meta.Close())
+}
+
+// endOfSegment opens a segment as raft-wal does, and returns the index of its last entry. It writes nothing.
+func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
+	files := segment.NewFiler(dir, fs.New())
+	if !info.SealTime.IsZero() {
+		sealed, err := files.Open(info)
+		if err != nil {
+			return 0, err
+		}
+		return info.MaxIndex, sealed.Close()
+	}
+	tail, err := files.RecoverTail(info)
+	if err != nil {
+		return 0, err
+	}
+	return max(tail.LastIndex(), info.BaseIndex-1), tail.Close()
+}

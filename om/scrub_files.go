@@ -1,0 +1,47 @@
+package om
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"os"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// rememberKeyFile notes the content of a file with a key that is in use, for scrubFiles. A store on several disks
+// compares the copies of its keys instead.
+func (s *Server) rememberKeyFile(path string) error {
+	if path == "" || s.cfg.Raft.Journal != nil {
+		return nil
+	}
+	content, err := os.ReadFile(path)
+	s.keysInUse = append(s.keysInUse, keyInUse{path, content})
+	return err
+}
+
+// keyInUse is a key file as it was at the start.
+type keyInUse struct {
+	path    string
+	content []byte
+}
+
+// scrubFiles verifies the files of this om, and returns the damage. A key file that has changed is not overwritten,
+// because an operator may have prepared it for the next start. The key in use is saved beside it.
+func (s *Server) scrubFiles() ([]*ompb.Finding, error) {
+	damage, err := s.node.Scrub()
+	for _, key := range s.keysInUse {
+		if stored, _ := os.ReadFile(key.path); bytes.Contains(stored, key.content) {
+			continue
+		}
+		saved := fmt.Sprintf("%s.in-use-%.4x", key.path, sha256.Sum256(key.content))
+		if _, err := atomicfile.CreateFile(saved, key.content); err != nil {
+			saved = "your copy of the key"
+		}
+		damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: fmt.Sprintf(
+			"%s no longer has the key that is in use; unless you have changed the key, replace the file with %s",
+			key.path, saved)})
+	}
+	return damage, err
+}

@@ -1,0 +1,110 @@
+package table
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+)
+
+// VerifyStart reads the files that only Open needs. It returns an error if an Open after a crash would refuse them,
+// or if they cannot be read. The database works on. A change that badger makes meanwhile can cause an error too, so
+// only one that repeats is damage.
+func (db *DB) VerifyStart() error {
+	db.barrier.Lock()
+	defer db.barrier.Unlock()
+	db.mu.Lock()
+	durable := db.durable
+	db.mu.Unlock()
+	stored, err := readCheckpoint(db.dir)
+	if err == nil && stored.index < durable.index {
+		err = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d", db.dir, stored.index, durable.index)
+	}
+	_, manifestErr := readManifest(db.dir, Options{})
+	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
+	return cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, db.verifyLogs(durable.index))
+}
+
+// logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
+const logHeaderSize = 20
+
+// verifyLogs verifies the headers of badger's logs, and that a log or a table has the commit with a raft index.
+func (db *DB) verifyLogs(index uint64) error {
+	entries, err := os.ReadDir(db.dir)
+	if err != nil {
+		return err
+	}
+	var reached uint64
+	for _, e := range entries {
+		limit := map[string]int64{".vlog": logHeaderSize, ".mem": 2 * db.b.Opts().MemTableSize}[filepath.Ext(e.Name())]
+		if limit == 0 {
+			continue
+		}
+		log, err := readStart(filepath.Join(db.dir, e.Name()), limit)
+		switch {
+		case err != nil && !errors.Is(err, fs.ErrNotExist): // badger deletes a log when a table has its rows
+			return err
+		case len(log) < logHeaderSize:
+		case binary.BigEndian.Uint64(log) != 0:
+			return fmt.Errorf("%s in %s has a bad header", e.Name(), db.dir)
+		default:
+			reached = max(reached, lastCommit(log[logHeaderSize:]))
+		}
+	}
+	inTable := func(t badger.TableInfo) bool { return t.MaxVersion >= index }
+	if reached < index && !slices.ContainsFunc(db.b.Tables(), inTable) {
+		return fmt.Errorf("the write-ahead files in %s end before the checkpoint at entry %d", db.dir, index)
+	}
+	return nil
+}
+
+// readStart returns up to limit bytes from the start of a file.
+func readStart(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content := make([]byte, limit)
+	n, err := f.ReadAt(content, 0)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return content[:n], err
+}
+
+// lastCommit returns the highest raft index whose applied row comes before the first invalid record of a memtable's
+// log. A record consists of two bytes of flags; the length of the key, that of the value and an expiry as varints; the
+// key with its version; the value; and the CRC32C of all these.
+func lastCommit(log []byte) (index uint64) {
+	for {
+		var fields [3]uint64
+		at := 2
+		for i := range fields {
+			value, width := binary.Uvarint(log[min(at, len(log)):])
+			if width <= 0 || value > uint64(len(log)) {
+				return index
+			}
+			fields[i], at = value, at+width
+		}
+		end := at + int(fields[0]+fields[1])
+		if fields[0] <= 8 || end+4 > len(log) || crc32c.Sum(log[:end]) != binary.BigEndian.Uint32(log[end:]) {
+			return index
+		}
+		if key := log[at:][:fields[0]]; bytes.Equal(y.ParseKey(key), prefixApplied) {
+			index = max(index, y.ParseTs(key))
+		}
+		log = log[end+4:]
+	}
+}
