@@ -100,7 +100,8 @@ func runWatched(t *testing.T, root string, judge intercept.Judge) (output []byte
 	only := strings.ReplaceAll(t.Name(), "/", "/^") + "$"
 	words = append(words, "/proc/self/exe", "-test.run", only, "-test.timeout=2m", "-faults.write-in", root)
 	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
-	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
+	// A call that a signal interrupts may be seen twice.
+	cmd.Env = append(os.Environ(), "GODEBUG=asyncpreemptoff=1", "GORACE=atexit_sleep_ms=0")
 	output, exit = cmd.CombinedOutput()
 	if err := supervisor.Close(); err != nil {
 		t.Fatal(err)

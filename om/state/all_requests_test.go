@@ -27,28 +27,28 @@ import (
 func TestAllRequests(t *testing.T) {
 	testenv.WithoutRace(t)
 	first, last := uint64(1), uint64(150)
-	if testing.Short() {
-		last = 30
-	}
 	chosen := os.Getenv("OZONE_TEST_SEEDS")
 	if _, err := fmt.Sscanf(chosen, "%d-%d", &first, &last); chosen != "" && err != nil {
 		t.Fatalf("OZONE_TEST_SEEDS must be a range such as 1000-9999: %v", err)
 	}
 	acknowledged, passed := map[string]int{}, uint64(0)
 	for seed := first; seed <= last; seed++ {
+		if testing.Short() && chosen == "" && seed > 30 && len(neverDrawn(acknowledged)) == 0 {
+			break
+		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			newTrial(t, seed, acknowledged).run()
 			passed++
 		})
 	}
 	t.Log("acknowledged requests:", acknowledged)
-	if chosen == "" && passed == last {
-		checkAllRequestsDrawn(t, acknowledged)
+	if names := neverDrawn(acknowledged); chosen == "" && passed == last && len(names) > 0 {
+		t.Errorf("no trial has made the requests %v: add moves, or list them as ones that change no version", names)
 	}
 }
 
-// checkAllRequestsDrawn fails for a logged request that om has never acknowledged, unless it cannot affect versions.
-func checkAllRequestsDrawn(t *testing.T, acknowledged map[string]int) {
+// neverDrawn returns the logged requests that om has never acknowledged, unless they cannot affect versions.
+func neverDrawn(acknowledged map[string]int) (names []string) {
 	changeNoVersion := strings.Fields(`
 		create_volume delete_volume set_user delete_user change_iam forget_events prune_results
 		create_container set_container_state set_container_replicas set_container_shards fence_containers
@@ -60,9 +60,10 @@ func checkAllRequestsDrawn(t *testing.T, acknowledged map[string]int) {
 		req, name := &ompb.Request{}, string(fields.Get(i).Name())
 		req.ProtoReflect().Mutable(fields.Get(i))
 		if req.Operation().Logged() && acknowledged[name] == 0 && !slices.Contains(changeNoVersion, name) {
-			t.Errorf("no trial has made a request %s: add a move, or list it as one that changes no version", name)
+			names = append(names, name)
 		}
 	}
+	return names
 }
 
 // trial is one random sequence of steps on a new store.
