@@ -52,7 +52,7 @@ func (g *gateway) audit(o *request.Outcome) {
 		return
 	}
 	log := g.auditLog
-	if caller != nil && administrative(r, v) {
+	if (caller != nil || v.Allowed) && g.rowOf[r.Op].administrative(r, v) {
 		log = log.Level(zerolog.InfoLevel)
 	}
 	line := log.Info().Str("log", "audit").Str("user", user)
@@ -73,21 +73,21 @@ func (g *gateway) audit(o *request.Outcome) {
 		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
 }
 
-// administrative reports whether a request changes users, their rights or the settings of a bucket, deletes a
-// bucket, or exports any of these.
-func administrative(r *request.Request, v *request.Verdict) bool {
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	switch r.Target.Level {
-	case request.Query:
-		name, ofIAM := strings.CutPrefix(v.Action, "iam:")
-		return ofIAM && !strings.HasPrefix(name, "Get") && !strings.HasPrefix(name, "List") &&
-			!strings.HasPrefix(name, "Simulate")
-	case request.MinIOAdmin:
-		return !reads || strings.HasPrefix(v.Op, "export-")
-	case request.Bucket:
-		return r.Method == http.MethodDelete || (r.Method == http.MethodPut && r.Target.Sub != "")
-	}
-	return false
+// administrative reports whether the audit log records a request for this row, which may be nil, at every log level.
+func (row *row) administrative(r *request.Request, v *request.Verdict) bool {
+	return row != nil && row.handle != nil && (row.routine == nil || !row.routine(r, v))
+}
+
+// changesNoIdentity reports whether a request to IAM or STS only reads, or begins a session.
+func changesNoIdentity(_ *request.Request, v *request.Verdict) bool {
+	name, ofIAM := strings.CutPrefix(v.Action, "iam:")
+	return !ofIAM || strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") ||
+		strings.HasPrefix(name, "Simulate")
+}
+
+// readsWithoutExport reports whether a request to MinIO's admin API neither changes nor exports anything.
+func readsWithoutExport(r *request.Request, v *request.Verdict) bool {
+	return r.Method == http.MethodGet && !strings.HasPrefix(v.Op, "export-")
 }
 
 // noteUse records the use of the access key that signed the request.

@@ -115,3 +115,23 @@ func TestForkLeavesOutObjectsOfOtherOwners(t *testing.T) {
 	w.ok("root", "PUT /complete", "", forkOf, "bucket")
 	w.reads("root", "/complete/his", treasure)
 }
+
+// In MinIO's language, conditions on the tags of a request see those of the object that is read.
+func TestDenyOfRequestTagsHoldsForForksAndCopies(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	w.ok("root", "PUT /bucket/open", "")
+	w.ok("root", "PUT /bucket/tagged", treasure, "x-amz-tagging", "class=t")
+	for name, condition := range map[string]string{
+		"value": `{"StringEquals":{"s3:RequestObjectTag/class":"t"}}`,
+		"names": `{"ForAnyValue:StringEquals":{"s3:RequestObjectTagKeys":"class"}}`,
+	} {
+		const all = `"Action":"s3:*","Resource":"arn:aws:s3:::*"`
+		user := w.userWith(name, `{"Version":"2012-10-17-MinIO","Statement":[{"Effect":"Allow",`+all+`},`+
+			`{"Effect":"Deny",`+all+`,"Condition":`+condition+`}]}`)
+		w.denied(user, "GET /bucket/tagged", "")
+		w.denied(user, "PUT /fork", "", forkOf, "bucket")
+		w.denied(user, "PUT /bucket/copy", "", "x-amz-copy-source", "/bucket/tagged", "x-amz-tagging-directive", "REPLACE")
+		w.ok(user, "PUT /bucket/copy", "", "x-amz-copy-source", "/bucket/open")
+	}
+}

@@ -51,6 +51,7 @@ type gateway struct {
 	optional
 
 	rows      []row
+	rowOf     map[string]*row // by operation
 	selectors map[string]bool
 	unaudited map[string]bool // operations that the audit log records only if there was a decision
 	router    *router
@@ -87,10 +88,11 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	g.consoleAPI = &api.Service{Store: store, Access: who, Encryption: g.encryption}
 	g.history = &history.Service{Store: base, Access: who}
 	g.optional = newOptional(g)
-	g.rows, g.unaudited = g.routes(), map[string]bool{}
+	g.rows, g.rowOf, g.unaudited = g.routes(), map[string]*row{}, map[string]bool{}
 	for i := range g.rows {
 		row := &g.rows[i]
 		m.add(row.op)
+		g.rowOf[row.op] = row
 		row.public = row.public || (row.level == request.Scrape && cfg.PublicMetrics)
 		g.unaudited[row.op] = row.public || row.identify != nil
 		if row.public {

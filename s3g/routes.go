@@ -42,7 +42,13 @@ type row struct {
 	decides string
 	// identify finds out who sends the request; nil: authenticate does, by the signature.
 	identify func(r *request.Request) error
+	// routine reports whether a request only reads, or only works with objects. All other requests are administrative,
+	// and the audit log records them at every log level. nil: every request is administrative.
+	routine func(*request.Request, *request.Verdict) bool
 }
+
+// always is for operations that are never administrative.
+func always(*request.Request, *request.Verdict) bool { return true }
 
 // later is for operations whose handler identifies the caller.
 func later(*request.Request) error { return nil }
@@ -82,24 +88,27 @@ func (g *gateway) routes() []row {
 func (g *gateway) objectRows() []row {
 	o, im := g.objects, imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
-		{method: "GET", op: "GetObject", params: getParams, handle: o.GetObject},
-		{method: "HEAD", op: "HeadObject", params: getParams, action: "s3:GetObject", handle: o.GetObject},
-		{method: "PUT", op: "PutObject", handle: im.KeepsOriginal("s3:ReplicateObject", o.PutObject)},
-		{method: "DELETE", op: "DeleteObject", params: versionParam,
+		{method: "GET", op: "GetObject", params: getParams, routine: always, handle: o.GetObject},
+		{method: "HEAD", op: "HeadObject", params: getParams, action: "s3:GetObject",
+			routine: always, handle: o.GetObject},
+		{method: "PUT", op: "PutObject", routine: always, handle: im.KeepsOriginal("s3:ReplicateObject", o.PutObject)},
+		{method: "DELETE", op: "DeleteObject", params: versionParam, routine: always,
 			handle: im.KeepsOriginal("s3:ReplicateDelete", o.DeleteObject)},
-		{method: "PUT", sub: "uploadId", op: "UploadPart", params: []string{"partNumber"},
+		{method: "PUT", sub: "uploadId", op: "UploadPart", params: []string{"partNumber"}, routine: always,
 			action: "s3:PutObject", handle: o.UploadPart},
 		{method: "PUT", sub: "uploadId", copy: true, op: "UploadPartCopy", params: []string{"partNumber"},
-			action: "s3:PutObject", handle: o.UploadPartCopy},
-		{method: "PUT", copy: true, op: "CopyObject",
+			action: "s3:PutObject", routine: always, handle: o.UploadPartCopy},
+		{method: "PUT", copy: true, op: "CopyObject", routine: always,
 			action: "s3:PutObject", handle: im.ChangesInPlace(o.CopyObject)},
-		{method: "PUT", sub: "renameObject", op: "RenameObject", action: "s3:PutObject", handle: o.RenameObject},
-		{method: "POST", sub: "uploads", op: "CreateMultipartUpload",
+		{method: "PUT", sub: "renameObject", op: "RenameObject", action: "s3:PutObject",
+			routine: always, handle: o.RenameObject},
+		{method: "POST", sub: "uploads", op: "CreateMultipartUpload", routine: always,
 			action: "s3:PutObject", handle: im.KeepsOriginal("s3:ReplicateObject", o.CreateMultipartUpload)},
-		{method: "POST", sub: "uploadId", op: "CompleteMultipartUpload",
+		{method: "POST", sub: "uploadId", op: "CompleteMultipartUpload", routine: always,
 			action: "s3:PutObject", handle: im.KeepsOriginal("s3:ReplicateObject", o.CompleteMultipartUpload)},
-		{method: "DELETE", sub: "uploadId", op: "AbortMultipartUpload", handle: o.AbortMultipartUpload},
-		{method: "GET", sub: "uploadId", op: "ListParts",
+		{method: "DELETE", sub: "uploadId", op: "AbortMultipartUpload",
+			routine: always, handle: o.AbortMultipartUpload},
+		{method: "GET", sub: "uploadId", op: "ListParts", routine: always,
 			params: []string{"max-parts", "part-number-marker", "encoding-type"},
 			action: "s3:ListMultipartUploadParts", handle: o.ListParts},
 	})
@@ -109,27 +118,28 @@ func (g *gateway) objectRows() []row {
 func (g *gateway) objectPropertyRows() []row {
 	a, o, b, im := g.access, g.objects, g.buckets, imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
-		{method: "GET", sub: "tagging", op: "GetObjectTagging", params: versionParam,
+		{method: "GET", sub: "tagging", op: "GetObjectTagging", params: versionParam, routine: always,
 			handle: a.OfObject(o.GetObjectTagging)},
-		{method: "PUT", sub: "tagging", op: "PutObjectTagging", params: versionParam,
+		{method: "PUT", sub: "tagging", op: "PutObjectTagging", params: versionParam, routine: always,
 			gives: objects.ReadObjectTags, handle: im.KeepsOriginal("s3:ReplicateTags", o.PutObjectTagging)},
-		{method: "DELETE", sub: "tagging", op: "DeleteObjectTagging", params: versionParam,
+		{method: "DELETE", sub: "tagging", op: "DeleteObjectTagging", params: versionParam, routine: always,
 			handle: o.DeleteObjectTagging},
-		{method: "GET", sub: "acl", op: "GetObjectAcl", params: versionParam, handle: a.OfObject(o.GetObjectACL)},
-		{method: "PUT", sub: "acl", op: "PutObjectAcl", params: versionParam, handle: o.PutObjectACL},
-		{method: "GET", sub: "attributes", op: "GetObjectAttributes", params: versionParam,
+		{method: "GET", sub: "acl", op: "GetObjectAcl", params: versionParam,
+			routine: always, handle: a.OfObject(o.GetObjectACL)},
+		{method: "PUT", sub: "acl", op: "PutObjectAcl", params: versionParam, routine: always, handle: o.PutObjectACL},
+		{method: "GET", sub: "attributes", op: "GetObjectAttributes", params: versionParam, routine: always,
 			handle: o.GetObjectAttributes},
-		{method: "GET", sub: "retention", op: "GetObjectRetention", params: versionParam,
+		{method: "GET", sub: "retention", op: "GetObjectRetention", params: versionParam, routine: always,
 			handle: o.GetObjectRetention},
-		{method: "PUT", sub: "retention", op: "PutObjectRetention", params: versionParam,
+		{method: "PUT", sub: "retention", op: "PutObjectRetention", params: versionParam, routine: always,
 			gives: objects.ReadRetention, handle: im.KeepsOriginal("s3:ReplicateTags", o.PutObjectRetention)},
-		{method: "GET", sub: "legal-hold", op: "GetObjectLegalHold", params: versionParam,
+		{method: "GET", sub: "legal-hold", op: "GetObjectLegalHold", params: versionParam, routine: always,
 			handle: o.GetObjectLegalHold},
-		{method: "PUT", sub: "legal-hold", op: "PutObjectLegalHold", params: versionParam,
+		{method: "PUT", sub: "legal-hold", op: "PutObjectLegalHold", params: versionParam, routine: always,
 			gives: objects.ReadLegalHold, handle: im.KeepsOriginal("s3:ReplicateTags", o.SetLock)},
 
 		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, handle: b.Preflight},
+		{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
 
 		// Operations that are not implemented.
 		{method: "PUT", sub: "encryption", op: "UpdateObjectEncryption", params: versionParam},
@@ -146,20 +156,22 @@ func (g *gateway) objectPropertyRows() []row {
 func (g *gateway) bucketRows() []row {
 	a, o, b := g.access, g.objects, g.buckets
 	return at(request.Bucket, []row{
-		{method: "GET", op: "ListObjects", params: listParams, action: "s3:ListBucket", handle: o.ListObjects},
-		{method: "GET", sub: "list-type", op: "ListObjectsV2", params: listParams,
+		{method: "GET", op: "ListObjects", params: listParams, action: "s3:ListBucket",
+			routine: always, handle: o.ListObjects},
+		{method: "GET", sub: "list-type", op: "ListObjectsV2", params: listParams, routine: always,
 			action: "s3:ListBucket", handle: o.ListObjectsV2},
-		{method: "HEAD", op: "HeadBucket", action: "s3:ListBucket", handle: a.OfBucket(b.HeadBucket)},
+		{method: "HEAD", op: "HeadBucket", action: "s3:ListBucket", routine: always, handle: a.OfBucket(b.HeadBucket)},
 		{method: "PUT", op: "CreateBucket", gives: buckets.ReadNewBucket, handle: b.CreateBucket},
 		{method: "DELETE", op: "DeleteBucket", handle: b.DeleteBucket},
-		{method: "GET", sub: "location", op: "GetBucketLocation", handle: a.OfBucket(b.GetBucketLocation)},
-		{method: "POST", sub: "delete", op: "DeleteObjects",
+		{method: "GET", sub: "location", op: "GetBucketLocation",
+			routine: always, handle: a.OfBucket(b.GetBucketLocation)},
+		{method: "POST", sub: "delete", op: "DeleteObjects", routine: always,
 			action: "s3:DeleteObject", decides: "about each key", handle: o.DeleteObjects},
-		{method: "GET", sub: "uploads", op: "ListMultipartUploads", params: uploadParams,
+		{method: "GET", sub: "uploads", op: "ListMultipartUploads", params: uploadParams, routine: always,
 			action: "s3:ListBucketMultipartUploads", handle: o.ListMultipartUploads},
-		{method: "GET", sub: "versions", op: "ListObjectVersions", params: versionsParams,
+		{method: "GET", sub: "versions", op: "ListObjectVersions", params: versionsParams, routine: always,
 			action: "s3:ListBucketVersions", handle: o.ListObjectVersions},
-		{method: "POST", op: "PostObject",
+		{method: "POST", op: "PostObject", routine: always,
 			action: "s3:PutObject", identify: later, decides: "the form has the credentials", handle: o.PostObject},
 	})
 }
@@ -168,22 +180,22 @@ func (g *gateway) bucketRows() []row {
 func (g *gateway) bucketAccessRows() []row {
 	a, b := g.access, g.buckets
 	return at(request.Bucket, []row{
-		{method: "GET", sub: "acl", op: "GetBucketAcl", handle: a.OfBucket(b.GetBucketACL)},
+		{method: "GET", sub: "acl", op: "GetBucketAcl", routine: always, handle: a.OfBucket(b.GetBucketACL)},
 		{method: "PUT", sub: "acl", op: "PutBucketAcl", handle: b.PutBucketACL},
-		{method: "GET", sub: "policy", op: "GetBucketPolicy",
+		{method: "GET", sub: "policy", op: "GetBucketPolicy", routine: always,
 			handle: b.GetDocument(client.DocumentPolicy, request.JSONType, s3err.NoSuchBucketPolicy)},
 		{method: "PUT", sub: "policy", op: "PutBucketPolicy", handle: b.PutBucketPolicy},
 		{method: "DELETE", sub: "policy", op: "DeleteBucketPolicy",
 			handle: b.DeleteDocument(client.DocumentPolicy)},
-		{method: "GET", sub: "policyStatus", op: "GetBucketPolicyStatus",
+		{method: "GET", sub: "policyStatus", op: "GetBucketPolicyStatus", routine: always,
 			handle: a.OfBucket(b.GetBucketPolicyStatus)},
-		{method: "GET", sub: "publicAccessBlock", op: "GetPublicAccessBlock",
+		{method: "GET", sub: "publicAccessBlock", op: "GetPublicAccessBlock", routine: always,
 			action: "s3:GetBucketPublicAccessBlock", handle: a.OfBucket(b.GetPublicAccessBlock)},
 		{method: "PUT", sub: "publicAccessBlock", op: "PutPublicAccessBlock",
 			action: "s3:PutBucketPublicAccessBlock", handle: b.PutPublicAccessBlock},
 		{method: "DELETE", sub: "publicAccessBlock", op: "DeletePublicAccessBlock",
 			action: "s3:PutBucketPublicAccessBlock", handle: b.DeletePublicAccessBlock},
-		{method: "GET", sub: "ownershipControls", op: "GetBucketOwnershipControls",
+		{method: "GET", sub: "ownershipControls", op: "GetBucketOwnershipControls", routine: always,
 			handle: a.OfBucket(b.GetOwnershipControls)},
 		{method: "PUT", sub: "ownershipControls", op: "PutBucketOwnershipControls", handle: b.PutOwnershipControls},
 		{method: "DELETE", sub: "ownershipControls", op: "DeleteBucketOwnershipControls",
@@ -195,45 +207,46 @@ func (g *gateway) bucketAccessRows() []row {
 func (g *gateway) bucketSettingRows() []row {
 	a, b := g.access, g.buckets
 	return at(request.Bucket, []row{
-		{method: "GET", sub: "encryption", op: "GetBucketEncryption",
+		{method: "GET", sub: "encryption", op: "GetBucketEncryption", routine: always,
 			action: "s3:GetEncryptionConfiguration", handle: a.OfBucket(b.GetBucketEncryption)},
 		{method: "PUT", sub: "encryption", op: "PutBucketEncryption",
 			action: "s3:PutEncryptionConfiguration", handle: b.PutBucketEncryption},
 		{method: "DELETE", sub: "encryption", op: "DeleteBucketEncryption",
 			action: "s3:PutEncryptionConfiguration", handle: b.DeleteBucketEncryption},
-		{method: "GET", sub: "cors", op: "GetBucketCors", action: "s3:GetBucketCORS",
+		{method: "GET", sub: "cors", op: "GetBucketCors", action: "s3:GetBucketCORS", routine: always,
 			handle: b.GetDocument(client.DocumentCORS, request.XMLType, s3err.NoSuchCORSConfiguration)},
 		{method: "PUT", sub: "cors", op: "PutBucketCors", action: "s3:PutBucketCORS",
 			handle: buckets.PutDocument(b, client.DocumentCORS, cors.MaxDocument, cors.Parse)},
 		{method: "DELETE", sub: "cors", op: "DeleteBucketCors",
 			action: "s3:PutBucketCORS", handle: b.DeleteDocument(client.DocumentCORS)},
-		{method: "GET", sub: "versioning", op: "GetBucketVersioning", handle: a.OfBucket(b.GetBucketVersioning)},
+		{method: "GET", sub: "versioning", op: "GetBucketVersioning",
+			routine: always, handle: a.OfBucket(b.GetBucketVersioning)},
 		{method: "PUT", sub: "versioning", op: "PutBucketVersioning", handle: b.PutBucketVersioning},
-		{method: "GET", sub: "object-lock", op: "GetObjectLockConfiguration",
+		{method: "GET", sub: "object-lock", op: "GetObjectLockConfiguration", routine: always,
 			action: "s3:GetBucketObjectLockConfiguration", handle: a.OfBucket(b.GetObjectLockConfiguration)},
 		{method: "PUT", sub: "object-lock", op: "PutObjectLockConfiguration",
 			action: "s3:PutBucketObjectLockConfiguration", handle: b.PutObjectLockConfiguration},
-		{method: "GET", sub: "tagging", op: "GetBucketTagging", handle: b.GetBucketTagging},
+		{method: "GET", sub: "tagging", op: "GetBucketTagging", routine: always, handle: b.GetBucketTagging},
 		{method: "PUT", sub: "tagging", op: "PutBucketTagging", handle: b.PutBucketTagging},
 		{method: "DELETE", sub: "tagging", op: "DeleteBucketTagging",
 			action: "s3:PutBucketTagging", handle: b.DeleteDocument(client.DocumentTagging)},
-		{method: "GET", sub: "lifecycle", op: "GetBucketLifecycleConfiguration",
+		{method: "GET", sub: "lifecycle", op: "GetBucketLifecycleConfiguration", routine: always,
 			action: "s3:GetLifecycleConfiguration", handle: b.GetBucketLifecycle},
 		{method: "PUT", sub: "lifecycle", op: "PutBucketLifecycleConfiguration",
 			action: "s3:PutLifecycleConfiguration", handle: b.PutBucketLifecycle},
 		{method: "DELETE", sub: "lifecycle", op: "DeleteBucketLifecycleConfiguration",
 			action: "s3:PutLifecycleConfiguration", handle: b.DeleteDocument(client.DocumentLifecycle)},
-		{method: "GET", sub: "website", op: "GetBucketWebsite",
+		{method: "GET", sub: "website", op: "GetBucketWebsite", routine: always,
 			handle: b.GetDocument(client.DocumentWebsite, request.XMLType, s3err.NoSuchWebsiteConfiguration)},
 		{method: "PUT", sub: "website", op: "PutBucketWebsite",
 			handle: buckets.PutDocument(b, client.DocumentWebsite, website.MaxDocument, website.Parse)},
 		{method: "DELETE", sub: "website", op: "DeleteBucketWebsite",
 			handle: b.DeleteDocument(client.DocumentWebsite)},
-		{method: "GET", sub: "notification", op: "GetBucketNotificationConfiguration",
+		{method: "GET", sub: "notification", op: "GetBucketNotificationConfiguration", routine: always,
 			action: "s3:GetBucketNotification", handle: b.GetBucketNotification},
 		{method: "PUT", sub: "notification", op: "PutBucketNotificationConfiguration",
 			action: "s3:PutBucketNotification", handle: b.PutBucketNotification},
-		{method: "GET", sub: "logging", op: "GetBucketLogging", handle: g.accessLogs.GetBucketLogging},
+		{method: "GET", sub: "logging", op: "GetBucketLogging", routine: always, handle: g.accessLogs.GetBucketLogging},
 		{method: "PUT", sub: "logging", op: "PutBucketLogging", handle: g.accessLogs.PutBucketLogging},
 	})
 }
@@ -244,22 +257,22 @@ func (g *gateway) bucketExtensionRows() []row {
 	return at(request.Bucket, []row{
 		// MinIO's stream of events.
 		{method: "GET", sub: "events", op: "ListenBucketNotification", params: []string{"prefix", "suffix", "ping"},
-			action: "s3:ListenBucketNotification", handle: b.ListenBucketNotification},
+			action: "s3:ListenBucketNotification", routine: always, handle: b.ListenBucketNotification},
 
 		// What the web console needs beyond S3, with JSON.
-		{method: "GET", sub: "ozone-quota", op: "GetBucketUsage",
+		{method: "GET", sub: "ozone-quota", op: "GetBucketUsage", routine: always,
 			action: "s3:ListBucket", handle: c.GetBucketUsage},
 		{method: "PUT", sub: "ozone-quota", op: "SetBucketQuota",
 			action: "admin:SetBucketQuota", handle: c.SetBucketQuota},
-		{method: "GET", sub: "ozone-replication", op: "GetReplicationConfig",
+		{method: "GET", sub: "ozone-replication", op: "GetReplicationConfig", routine: always,
 			action: "s3:GetReplicationConfiguration", handle: c.GetReplicationConfig},
 		{method: "PUT", sub: "ozone-replication", op: "SetReplicationConfig",
 			action: "admin:ConfigUpdate", handle: c.SetReplicationConfig},
-		{method: "POST", sub: "ozone-zip", op: "DownloadArchive",
+		{method: "POST", sub: "ozone-zip", op: "DownloadArchive", routine: always,
 			action: "s3:GetObject", decides: "about each object", handle: c.DownloadArchive},
 
 		// The past of buckets, with JSON. Quotas do not count what it keeps, so only administrators decide that.
-		{method: "GET", sub: "ozone-history", op: "GetBucketHistory",
+		{method: "GET", sub: "ozone-history", op: "GetBucketHistory", routine: always,
 			action: "s3:ListBucket", handle: h.GetBucketHistory},
 		{method: "PUT", sub: "ozone-history", op: "SetBucketHistory",
 			action: "admin:SetBucketHistory", handle: h.SetBucketHistory},
@@ -267,7 +280,7 @@ func (g *gateway) bucketExtensionRows() []row {
 			action: "admin:SetBucketHistory", handle: h.CreateSnapshot},
 		{method: "DELETE", sub: "ozone-snapshot", op: "DeleteSnapshot",
 			action: "admin:SetBucketHistory", handle: h.DeleteSnapshot},
-		{method: "GET", sub: "ozone-accidents", op: "ListAccidents", params: []string{"prefix"},
+		{method: "GET", sub: "ozone-accidents", op: "ListAccidents", params: []string{"prefix"}, routine: always,
 			action: "s3:ListBucket", handle: h.ListAccidents},
 		{method: "POST", sub: "ozone-undo", op: "UndoChanges",
 			params: []string{"prefix", "by", "until", "exact", "all", "deleted", "after", "dry-run"},
@@ -287,6 +300,7 @@ func (g *gateway) replicationRows() []row {
 	a, o := g.access, g.replicationAPI
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "replication", op: "GetBucketReplication", action: "s3:GetReplicationConfiguration",
+			routine: always,
 			handle: o.GetBucketReplication(g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
 				s3err.ReplicationConfigurationNotFound))},
 		{method: "PUT", sub: "replication", op: "PutBucketReplication",
@@ -295,15 +309,15 @@ func (g *gateway) replicationRows() []row {
 			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(o.DeleteBucketReplication)},
 
 		// MinIO's operations.
-		{method: "GET", sub: "replication-metrics", op: "GetBucketReplicationMetrics",
+		{method: "GET", sub: "replication-metrics", op: "GetBucketReplicationMetrics", routine: always,
 			action: "s3:GetReplicationConfiguration", handle: a.OfBucket(o.GetMetrics)},
 		{method: "PUT", sub: "replication-reset", op: "ResetBucketReplication", params: []string{"arn", "reset-id"},
 			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(o.Resync)},
 		{method: "GET", sub: "replication-reset-status", op: "GetBucketResyncStatus", params: []string{"arn"},
-			action: "s3:GetReplicationConfiguration", handle: a.OfBucket(o.Resync)},
+			action: "s3:GetReplicationConfiguration", routine: always, handle: a.OfBucket(o.Resync)},
 
 		// For the web console. A target makes gateways call an address, so only administrators register one.
-		{method: "GET", sub: "ozone-targets", op: "ListBucketTargets",
+		{method: "GET", sub: "ozone-targets", op: "ListBucketTargets", routine: always,
 			action: "admin:GetBucketTarget", handle: a.OfBucket(o.ListTargets)},
 		{method: "POST", sub: "ozone-targets", op: "ChangeBucketTargets",
 			action: "admin:SetBucketTarget", handle: o.ChangeTargets},
@@ -314,14 +328,14 @@ func (g *gateway) replicationRows() []row {
 func (g *gateway) absentSettingRows() []row {
 	b := g.buckets
 	return at(request.Bucket, []row{
-		{method: "GET", sub: "requestPayment", op: "GetBucketRequestPayment",
+		{method: "GET", sub: "requestPayment", op: "GetBucketRequestPayment", routine: always,
 			handle: b.FixedConfiguration(&s3xml.RequestPaymentConfiguration{Payer: "BucketOwner"})},
-		{method: "GET", sub: "accelerate", op: "GetBucketAccelerateConfiguration",
+		{method: "GET", sub: "accelerate", op: "GetBucketAccelerateConfiguration", routine: always,
 			action: "s3:GetAccelerateConfiguration",
 			handle: b.FixedConfiguration(&s3xml.AccelerateConfiguration{})},
 
 		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, handle: b.Preflight},
+		{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
 
 		// Operations that are not implemented.
 		{method: "GET", sub: "abac", op: "GetBucketAbac"},
@@ -358,25 +372,27 @@ func (g *gateway) serviceRows() []row {
 	b, c, h := g.buckets, g.consoleAPI, g.history
 	return at(request.Service, []row{
 		// What the web console needs beyond S3, with JSON.
-		{method: "GET", sub: "ozone-status", op: "GetClusterStatus",
+		{method: "GET", sub: "ozone-status", op: "GetClusterStatus", routine: always,
 			action: "admin:ServerInfo", handle: c.GetClusterStatus},
 		{method: "POST", sub: "ozone-disks", op: "ChangeDisks", params: []string{"add", "remove"},
 			action: "admin:Decommission", handle: c.ChangeDisks},
-		{method: "GET", sub: "ozone-buckets", op: "DescribeBuckets",
+		{method: "GET", sub: "ozone-buckets", op: "DescribeBuckets", routine: always,
 			action: "s3:ListAllMyBuckets", handle: c.DescribeBuckets},
-		{method: "GET", sub: "ozone-deleted", op: "ListDeletedBuckets",
+		{method: "GET", sub: "ozone-deleted", op: "ListDeletedBuckets", routine: always,
 			action: "s3:ListAllMyBuckets", handle: h.ListDeletedBuckets},
 		{method: "GET", sub: "ozone-explain", op: "ExplainAccess", params: []string{"user", "action", "resource"},
-			action: "admin:GetPolicy", handle: c.ExplainAccess},
-		{method: "GET", sub: "ozone-signin", op: "ListSignInPages", public: true, handle: c.ListSignInPages},
-		{method: "POST", sub: "ozone-signin", op: "RedeemSignIn", public: true, handle: c.RedeemSignIn},
+			action: "admin:GetPolicy", routine: always, handle: c.ExplainAccess},
+		{method: "GET", sub: "ozone-signin", op: "ListSignInPages", public: true,
+			routine: always, handle: c.ListSignInPages},
+		{method: "POST", sub: "ozone-signin", op: "RedeemSignIn", public: true,
+			routine: always, handle: c.RedeemSignIn},
 
-		{method: "GET", op: "ListBuckets",
+		{method: "GET", op: "ListBuckets", routine: always,
 			params: []string{"max-buckets", "continuation-token", "prefix", "bucket-region"},
 			action: "s3:ListAllMyBuckets", handle: b.ListBuckets},
 
 		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, handle: b.Preflight},
+		{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
 
 		// Operations that are not implemented.
 		{method: "GET", sub: "max-directory-buckets", op: "ListDirectoryBuckets",
@@ -390,30 +406,31 @@ func (g *gateway) endpointRows() []row {
 	return slices.Concat(
 		at(request.Control, []row{
 			// Tags of buckets.
-			{method: "GET", op: "ListTagsForResource", handle: b.ListTagsForResource},
+			{method: "GET", op: "ListTagsForResource", routine: always, handle: b.ListTagsForResource},
 			{method: "POST", op: "TagResource", handle: b.TagResource},
 			{method: "DELETE", op: "UntagResource", params: []string{"tagKeys"},
 				action: "s3:UntagResource", handle: b.UntagResource},
 		}),
 		at(request.Site, []row{
 			// Websites in buckets.
-			{method: "GET HEAD", op: "GetWebsite",
+			{method: "GET HEAD", op: "GetWebsite", routine: always,
 				action: "s3:GetObject", identify: later, decides: "about each page", handle: g.websites.Serve},
 
 			// Preflight requests of browsers.
-			{method: "OPTIONS", op: "CORSPreflight", public: true, handle: b.Preflight},
+			{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
 		}),
 		at(request.Query, []row{
 			// IAM and STS, whose operations are in package iam.
-			{method: "GET POST", op: "IAM", identify: later, decides: "package iam does", handle: g.serveIAM},
+			{method: "GET POST", op: "IAM", identify: later, decides: "package iam does",
+				routine: changesNoIdentity, handle: g.serveIAM},
 		}),
 		at(request.MinIOAdmin, []row{
 			// MinIO's admin API, whose operations are in package admin.
 			{method: "GET PUT POST DELETE", op: "MinIOAdmin", decides: "package admin does",
-				handle: g.minIO.Serve},
+				routine: readsWithoutExport, handle: g.minIO.Serve},
 		}),
 		at(request.Scrape, []row{
-			{method: "GET", op: "GetMetrics",
+			{method: "GET", op: "GetMetrics", routine: always,
 				action: "admin:Prometheus", identify: g.minIO.IdentifyScraper, handle: g.minIO.GetMetrics},
 		}),
 	)

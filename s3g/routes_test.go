@@ -181,6 +181,17 @@ func TestRoutesHaveActions(t *testing.T) {
 	}
 }
 
+// Only reads and the work with objects are left out of the default audit log.
+func TestRoutesThatAreRoutine(t *testing.T) {
+	others := strings.Fields("DeleteObjects PostObject DownloadArchive RedeemSignIn CORSPreflight HeadBucket")
+	for _, r := range gatewayWithoutStore().rows {
+		want := r.level == request.Object || strings.HasPrefix(r.method, "GET") || slices.Contains(others, r.op)
+		if r.handle != nil && (r.routine != nil) != want {
+			t.Errorf("%s can be routine: %t", r.op, !want)
+		}
+	}
+}
+
 // Route is a row of the route table for external tests.
 type Route struct {
 	Level                 string // service, bucket, object

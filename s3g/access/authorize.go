@@ -112,6 +112,7 @@ type Need struct {
 	Ref    client.KeyRef
 	Object *client.Object // nil: it does not exist, or does not matter for the action
 	isNew  bool           // the request writes the object
+	copied bool           // the object is the source of a copy
 	shares bool           // the value of authz.Question.Shares
 	every  bool           // the value of authz.Question.EveryKey
 	alias  string         // the value of authz.Question.Alias
@@ -203,7 +204,7 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 	if !a.Secure || (missing != nil && !storage.Absent(missing)) {
 		return nil
 	}
-	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o}
+	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, copied: true}
 	if missing != nil {
 		var err error
 		if read.Bucket, err = a.store.GetBucket(r.Context(), src.BucketRef, ""); err != nil {
@@ -241,7 +242,7 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 	if q.Past != nil && n.Object != nil { // the moment names the version
 		n.Ref.VersionID = request.VersionName(n.Object.VersionID)
 	}
-	keys := &ConditionKeys{R: r, ref: n.Ref, object: n.Object, gives: n.Gives}
+	keys := &ConditionKeys{R: r, ref: n.Ref, object: n.Object, gives: n.Gives, isSource: n.copied}
 	switch r.Op {
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
 		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, on) }

@@ -70,9 +70,10 @@ func (k *ConditionKeys) tagsInUse() map[string]string {
 	return k.object.Meta.Tags
 }
 
-// realTags is tagsInUse with the tags of the existing object, if the key is about these.
+// realTags is tagsInUse with the tags of the existing object, if the key is about these. The source of a copy has the
+// same values as in GetObject, because the caller can read the copy.
 func (k *ConditionKeys) realTags(name string) map[string]string {
-	if k.object != nil && strings.HasPrefix(name, "s3:existingobjecttag/") {
+	if k.object != nil && (k.isSource || strings.HasPrefix(name, "s3:existingobjecttag/")) {
 		return k.object.Meta.Tags
 	}
 	return k.tagsInUse()

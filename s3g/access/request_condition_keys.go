@@ -27,6 +27,8 @@ type ConditionKeys struct {
 	// CreateMultipartUpload.
 	upload func() (client.Upload, error)
 	gives  *request.Gives // nil: what the headers say
+
+	isSource bool // object is the source of a copy
 }
 
 // Values implements authz.ConditionKeys.

@@ -22,11 +22,15 @@ func (p pattern) differsByObject() bool {
 	return slices.ContainsFunc(p.vars, func(v variable) bool { return differsByObject(v.name) })
 }
 
+// In MinIO's language, all condition keys about tags see the tags of the object that is read.
+func (c condition) differsByObject() bool {
+	return differsByObject(c.key) || strings.HasPrefix(c.realKey, RealTags) ||
+		slices.ContainsFunc(c.values, pattern.differsByObject)
+}
+
 // forEveryKey returns the statement without the elements that differ by object, or nil if it is an Allow with some.
 func (s statement) forEveryKey() *statement {
-	conditions := slices.DeleteFunc(slices.Clone(s.conditions), func(c condition) bool {
-		return differsByObject(c.key) || slices.ContainsFunc(c.values, pattern.differsByObject)
-	})
+	conditions := slices.DeleteFunc(slices.Clone(s.conditions), condition.differsByObject)
 	resources := s.resources
 	if slices.ContainsFunc(resources, pattern.differsByObject) {
 		resources = nil

@@ -53,8 +53,16 @@ func (s *statement) matches(q *Question) (bool, naming) {
 		return s.appliesOnMinIO(q) && s.holds(q), how
 	case q.Alias != "" && s.hasOf(q, "admin:", q.Alias):
 		return !s.notAction && s.coversAdministration(q) && s.holds(q), how
+	case s.allow && strings.HasPrefix(q.Action, "admin:") && !s.mayGrantAdministration(q):
+		return false, how
 	}
 	return s.hasAction(q) != s.notAction && s.coversResource(q) && s.holds(q), how
+}
+
+// mayGrantAdministration reports whether an Allow in AWS's language names the admin: action of q, or is about all
+// resources. AWS has no such actions, so whoever allows "*" on buckets means the actions of S3.
+func (s *statement) mayGrantAdministration(q *Question) bool {
+	return s.hasOf(q, "admin:", q.Action) || (!s.notResource && s.covers(q, func(p string) bool { return p == star }))
 }
 
 // naming returns how the statement names the caller. In NotPrincipal, the account is an exception for the

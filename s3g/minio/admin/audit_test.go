@@ -118,6 +118,31 @@ func TestAuditLog(t *testing.T) {
 	}
 }
 
+func TestDefaultAuditLogHasAllAdministration(t *testing.T) {
+	const public = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::one"}]}`
+	log := whileOpen(t, ozonetest.Start(t, ozonetest.Secure()).Client(), "root", audit.Config{}, func(e *endpoint) {
+		e.fill()
+		e.must("PUT /one?policy", public)
+		e.must("PUT /one?ozone-snapshot=s", "")
+		e.must("POST /one?ozone-undo=s", "")
+		e.status(administrator, "PUT /fork", "", http.StatusOK, "X-Amz-Fork-Source", "one")
+		for _, bucket := range []string{"one", "two"} {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, e.url+"/"+bucket+"?policy", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = e.do(r).Body.Close()
+		}
+	})
+	for words, want := range map[string]bool{
+		"UndoChanges": true, "CreateBucket fork": true, "anonymous DeleteBucketPolicy allowed": true, "anonymous denied": false,
+	} {
+		if hasLine(log, words) != want {
+			t.Errorf("a line with %s is expected: %t\n%s", words, want, log)
+		}
+	}
+}
+
 // The last use of a key outlasts the gateway. The keys of root end when root gets another name.
 func TestKeysOfRootAcrossRestarts(t *testing.T) {
 	store := ozonetest.Start(t, ozonetest.Secure()).Client()
