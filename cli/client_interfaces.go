@@ -83,6 +83,9 @@ type History interface {
 	PlanUndo(ctx context.Context, ref client.BucketRef, o client.UndoOptions) (client.UndoPlan, error)
 	Restore(ctx context.Context, ref client.BucketRef, steps []client.UndoStep,
 		expectedOwner string) (client.Restored, error)
+	UndoSettings(ctx context.Context, ref client.BucketRef, o client.UndoOptions,
+		dryRun bool) (*ompb.SettingsUndo, error)
+	ReleaseLocks(ctx context.Context, ref client.BucketRef, o client.ReleaseOptions) (*ompb.ReleasedLocks, error)
 	PurgeHistory(ctx context.Context, ref client.BucketRef, o client.PurgeOptions) (client.Purged, error)
 	ListDeletedBuckets(ctx context.Context, ref client.BucketRef, owner string) ([]client.Bucket, error)
 	UndeleteBucket(ctx context.Context, id uint64, name string) (client.Bucket, error)

@@ -20,6 +20,7 @@ func Caller(ctx context.Context) string {
 type Origin struct {
 	Address, UserAgent string
 	Actor              string // the user or role of IAM that acts for the caller, for UndoOptions.By; "": the caller
+	AccessKey          string // the permanent one behind the request, for ReleaseOptions.Names; "": none
 }
 
 type originKey struct{}

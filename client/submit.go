@@ -37,6 +37,7 @@ func (c *Client) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	origin := originOf(ctx)
 	req.ClientAddress, req.UserAgent, req.Actor = origin.Address, origin.UserAgent, origin.Actor
+	req.AccessKey = origin.AccessKey
 	req.Replicated, req.Replica = ctx.Value(asReplicaKey{}).(bool)
 	if c.cfg.LocalOM {
 		return c.submit(ctx, req)

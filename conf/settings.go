@@ -145,6 +145,9 @@ var keys = []Key{
 			"existing data: none, auto, or a scheme such as rs-4-2-1024k. Must be the same on every om."},
 	{Name: "mini.om.encoding.min.size", Kind: KindSize, Default: "16MB", Min: "0", Unstable: true,
 		Doc: "A container with fewer bytes keeps its replicas, and its stripes are not widened."},
+	{Name: "mini.om.lock.release", Kind: KindBool, Default: "true",
+		Doc: "The admin key can release what an access key has locked during the last day, also in COMPLIANCE mode. " +
+			"Set it to false on every om if regulations demand that a lock is final at once."},
 	{Name: "mini.om.marker.period", Kind: KindDuration, Default: "30s", Unstable: true,
 		Doc: "How often om makes a checkpoint of its database if there are changes. " +
 			"After a restart, it replays only later changes."},

@@ -57,6 +57,8 @@ type Config struct {
 
 	AdoptAutomatically bool `conf:"mini.om.recovery.adopt"`
 
+	ReleaseLocks bool `conf:"mini.om.lock.release"`
+
 	MinDisk uint64 `conf:"mini.om.min.free.space"`
 	// DiskSpace returns the size and the free space of the disk of Dir, in bytes; nil: statfs(2).
 	DiskSpace func() (capacity, free uint64, err error)

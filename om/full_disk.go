@@ -217,7 +217,7 @@ func rescues(req *ompb.Request) bool {
 	if undo := req.GetRestoreKeys(); undo != nil {
 		return undo.ByAdministrator && !slices.ContainsFunc(undo.Keys, (*ompb.KeyToRestore).GetDelete)
 	}
-	return req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
+	return req.UndoesSetting || req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
 }
 
 // forkRowBytes is the space that a key of a fork is expected to take, with room for badger's compactions.

@@ -99,6 +99,12 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 		if op.CreateSnapshot.Schedule != "" {
 			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself takes scheduled snapshots")
 		}
+	case *ompb.Request_SetBucket:
+		if op.SetBucket.GetNoObjectLock() {
+			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself turns off object lock")
+		}
+	case *ompb.Request_UndoSettings, *ompb.Request_ReleaseLocks:
+		return s.takeBack(ctx, req)
 	case *ompb.Request_SetUser:
 		if op.SetUser.SealedSecret != nil {
 			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself sets sealed secrets")
@@ -176,6 +182,9 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 		return nil, err
 	}
 	if err := errors.Join(s.room(req), s.events.CheckTargets(req), s.checkNodeChange(req)); err != nil {
+		return nil, err
+	}
+	if err := s.chargeSettings(req); err != nil {
 		return nil, err
 	}
 	if req.GetSetNodeState() != nil {

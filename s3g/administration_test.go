@@ -2,7 +2,12 @@ package s3g_test
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 func TestWildcardOnBucketsGrantsNoAdministration(t *testing.T) {
@@ -28,4 +33,38 @@ func TestWildcardOnBucketsGrantsNoAdministration(t *testing.T) {
 	for i, rights := range []string{`"Action":"*","Resource":"*"`, `"Action":"admin:*",` + bucket} {
 		w.ok(user(fmt.Sprint("admin", i), rights), "PUT /bucket?ozone-quota", "{}")
 	}
+}
+
+// A thief cannot escape a release by locking with sessions or with further keys.
+func TestLocksBelongToTheKeyBehindASession(t *testing.T) {
+	w := newTown(t)
+	api, root := &world{url: w.url, client: http.DefaultClient}, s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	w.ok("root", "PUT /bucket", "", "x-amz-bucket-object-lock-enabled", "true")
+	api.done(t, root, "CreateRole", "RoleName", "r", "AssumeRolePolicyDocument",
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"`+identity.AccountID+`"},"Action":"sts:AssumeRole"}}`)
+	api.done(t, root, "PutRolePolicy", "RoleName", "r", "PolicyName", "all", "PolicyDocument", iamPolicy("Allow", "*"))
+	assume := func(as s3gtest.Signer) s3gtest.Signer {
+		return api.credentials(t, as, "sts", "AssumeRole", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/r", "RoleSessionName", "any")
+	}
+	stolen := api.user(t, root, "app", "*")
+	for _, as := range []s3gtest.Signer{
+		root, stolen, api.credentials(t, stolen, "sts", "GetSessionToken"), assume(assume(stolen)),
+		api.credentials(t, stolen, "iam", "CreateAccessKey"),
+	} {
+		r, _ := http.NewRequestWithContext(t.Context(), "PUT", w.url+"/bucket/key", nil)
+		r.Header.Set("X-Amz-Object-Lock-Legal-Hold", "ON")
+		r.Header.Set("Content-MD5", "1B2M2Y8AsgTpgAmY7PhCfg==")
+		as.Header(r, s3gtest.SHA256(""))
+		if status, _, body := api.send(t, r); status != http.StatusOK {
+			t.Fatal(body)
+		}
+	}
+	release := func(name string, want uint64) {
+		done, err := w.cluster.Client().ReleaseLocks(t.Context(), client.S3Bucket("bucket"), client.ReleaseOptions{Names: []string{name}})
+		if err != nil || len(done.Counts) != 1 || done.Counts[0].Versions != want {
+			t.Errorf("%s: %v, %v", name, done, err)
+		}
+	}
+	release(stolen.AccessKey, 3)
+	release("app", 1)
 }

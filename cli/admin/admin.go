@@ -28,6 +28,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		newSafemodeCommand(s),
 		newReplicationManagerCommand(s),
 		newBalancerCommand(s),
+		newLocksCommand(s),
 		newTokenCommand(s),
 	)
 }

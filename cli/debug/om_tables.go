@@ -34,6 +34,7 @@ func omTables() []omTable {
 		messageTable("snapshots", table.Snapshots.Scan),
 		messageTable("histories", table.Histories.Scan),
 		messageTable("unsent", table.Unsent.Scan),
+		messageTable("setting-changes", table.SettingChanges.Scan),
 	}
 }
 

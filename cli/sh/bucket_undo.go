@@ -16,8 +16,11 @@ import (
 )
 
 const undoHelp = `Keys that were created since then stay, and lock files and temporary keys stay away. --exact gives the
-bucket exactly the keys and contents of the moment instead. Tags, ACLs and settings are not undone. An
+bucket exactly the keys and contents of the moment instead. Tags and ACLs are not undone. An
 undo prints the command that takes it back. If it is interrupted, run it again.
+
+The settings of the bucket, such as its policy, are taken back too. --exact also turns off versioning
+and object lock if they are new, and releases the new locks of whoever has changed object lock.
 
 ` + momentHelp
 
@@ -57,10 +60,11 @@ it does not ask.
 
 // undo is one run of an undo command.
 type undo struct {
-	s                 *cli.Session
-	command           string
-	asks, yes, dryRun bool
-	options           client.UndoOptions
+	s                         *cli.Session
+	command                   string
+	asks, yes, dryRun         bool
+	keepSettings, keepObjects bool
+	options                   client.UndoOptions
 
 	store  cli.Cluster
 	bucket client.Bucket
@@ -75,6 +79,7 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
 	f.BoolVar(&u.options.Exact, "exact", false, "also delete the keys that were created since, and cut off appends")
 	f.BoolVar(&u.options.ShortLived, "all", false, "also bring back lock files and temporary keys")
+	f.BoolVar(&u.keepSettings, "keep-settings", false, "only name the changes of the bucket's settings")
 	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
 	cmd.RunE = u.s.OnURI(cli.ParseAnyPrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		u.store = c
@@ -193,6 +198,9 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	}
 	if o.ShortLived {
 		words = append(words, "--all")
+	}
+	if u.keepSettings {
+		words = append(words, "--keep-settings")
 	}
 	return strings.Join(words, " ")
 }

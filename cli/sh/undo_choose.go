@@ -18,13 +18,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// incident is something that can be undone: an accident in a bucket, or the deletion of a bucket.
+// incident is something that can be undone: an accident in a bucket, changes of its settings, or its deletion.
 type incident struct {
 	client.Accident
-	deleted *client.Bucket
+	deleted    *client.Bucket
+	ofSettings bool
 }
 
-// incidents returns what has happened to the bucket and to earlier ones with its name, the latest first.
+// incidents returns what has happened to the bucket and to earlier ones with its name, the latest first. The
+// changes of settings follow.
 func (u *undo) incidents(ctx context.Context, ref client.BucketRef) ([]incident, error) {
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
 	var all []incident
@@ -33,7 +35,7 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef) ([]incident,
 		err = cmp.Or(err, failed)
 		for _, a := range accidents {
 			if a.Description += suffix; u.options.By == "" || u.options.By == a.Undo.By {
-				all = append(all, incident{a, of})
+				all = append(all, incident{Accident: a, deleted: of})
 			}
 		}
 	}
@@ -43,13 +45,18 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef) ([]incident,
 	for i, b := range deleted {
 		text := fmt.Sprintf("%s deleted the bucket (%s)", b.History.DeletedBy, humanize.IBytes(b.History.Bytes))
 		undo := client.UndoOptions{At: b.History.Full}
-		all = append(all, incident{client.Accident{Description: text, Began: b.History.Deleted, Undo: undo}, &b})
+		deletion := client.Accident{Description: text, Began: b.History.Deleted, Undo: undo}
+		all = append(all, incident{Accident: deletion, deleted: &b})
 		if i == 0 || i == len(deleted)-1 { // an attacker can create and delete many more
 			add(&b, client.UndoOptions{Prefix: u.options.Prefix, DeletedID: b.ID}, ", in the deleted bucket")
 		}
 	}
 	slices.SortStableFunc(all, func(a, b incident) int { return b.Began.Compare(a.Began) })
-	return all, err
+	if err != nil || u.bucket.ID == 0 {
+		return all, err
+	}
+	settings, err := u.settingIncidents(ctx)
+	return append(all, settings...), err
 }
 
 // choose lists the incidents of a bucket, and undoes the one that the user chooses. missing is the error that says that
@@ -106,7 +113,7 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 			in.Undo.Until, in.Undo.Prefix = client.Moment{}, u.options.Prefix
 			u.explainExact(in.Undo)
 		}
-		u.options = in.Undo
+		u.options, u.keepObjects = in.Undo, in.ofSettings && !in.Undo.Exact
 		return u.confirmAndRestore(ctx)
 	case u.bucket.ID != 0:
 		fmt.Fprintln(u.s.Out, "The bucket exists again. It gets the missing objects, and keeps its present settings.")

@@ -31,10 +31,14 @@ type outcome struct {
 	err               error         // that has ended the undo
 	before, after     client.Moment // the first and the last change
 	by                string        // whom the history names for them
+
+	settings       uint64 // that were taken back, and releases of locks
+	namedSettings  bool
+	settingFailure error // the first one
 }
 
 func (o *outcome) restored() uint64 { return o.undone["deleted"] + o.undone["overwritten"] }
-func (o *outcome) changes() uint64  { return o.restored() + o.undone["created"] }
+func (o *outcome) changes() uint64  { return o.restored() + o.undone["created"] + o.settings }
 
 // count adds the result of a step.
 func (o *outcome) count(step *client.UndoStep, err error) {
@@ -51,9 +55,13 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	}
 }
 
-// eachPage calls f with the steps of one page after the other. Meanwhile om plans the next one.
-func (u *undo) eachPage(ctx context.Context, f func(*outcome, []client.UndoStep) error) *outcome {
-	result := &outcome{undone: map[string]uint64{}}
+// eachPage undoes the settings, and calls f with the steps of one page after the other. Meanwhile om plans the next
+// one.
+func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
+	result := &outcome{preview: preview, undone: map[string]uint64{}}
+	if result.err = u.undoSettings(ctx, result); result.err != nil || u.keepObjects {
+		return result
+	}
 	var running errgroup.Group
 	o := u.options
 	o.AcceptIncomplete, o.ByAdministrator = true, true
@@ -77,7 +85,7 @@ func (u *undo) eachPage(ctx context.Context, f func(*outcome, []client.UndoStep)
 // preview lists the first changes that the undo would take back; with a negative limit, all.
 func (u *undo) preview(ctx context.Context, limit int) *outcome {
 	listed, now := 0, time.Now()
-	result := u.eachPage(ctx, func(o *outcome, steps []client.UndoStep) error {
+	result := u.eachPage(ctx, true, func(o *outcome, steps []client.UndoStep) error {
 		for i := range steps {
 			step := &steps[i]
 			if listed++; limit < 0 || listed <= limit {
@@ -91,7 +99,6 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 	if limit >= 0 && listed > limit {
 		fmt.Fprintf(u.s.Out, "  and %s more; --dry-run lists all\n", humanize.Comma(int64(listed-limit)))
 	}
-	result.preview = true
 	return result
 }
 
@@ -99,7 +106,7 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 func (u *undo) restore(ctx context.Context) *outcome {
 	bar := cli.NewCounter(u.s.Err, -1, "undo "+u.bucket.Name)
 	defer bar.Close()
-	return u.eachPage(ctx, func(o *outcome, steps []client.UndoStep) error {
+	return u.eachPage(ctx, false, func(o *outcome, steps []client.UndoStep) error {
 		done, err := u.store.Restore(ctx, refOf(u.bucket), steps, "")
 		o.before, o.after = cmp.Or(o.before, done.Before), cmp.Or(done.After, o.after)
 		o.by = cmp.Or(o.by, done.By)
@@ -125,7 +132,8 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	found := o.changes()+o.raced+o.failed > 0
 	if found {
 		u.summarize(o)
-	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count == 0 && !o.incomplete {
+	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count == 0 &&
+		!o.incomplete && !o.namedSettings {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
@@ -163,6 +171,8 @@ func (u *undo) verdict(o *outcome) error {
 			u.commandLine(u.options))
 	case o.failure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", keyCount(o.failed))
+	case o.settingFailure != nil:
+		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings or locks cannot be taken back")
 	case o.taken.Count > 0 && u.command != "": // a merge asks only for the missing keys
 		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
 	case o.incomplete && u.options.Exact && u.options.By == "":

@@ -127,6 +127,19 @@ func (p *pass) snapshot(row, value []byte) error {
 	return nil
 }
 
+// settingChange reads a row of the history of settings. Such a row expires by its age, so it can outlast its bucket.
+func (p *pass) settingChange(row, value []byte) error {
+	var change ompb.SettingChange
+	id, name, position, err := splitName(row, positionSize)
+	if err = cmp.Or(err, proto.Unmarshal(value, &change)); err != nil {
+		return err
+	}
+	if change.Before.GetValue() == nil || !slices.Equal(change.By.GetPosition(), position) {
+		p.invalid(p.names.bucket(id), "a change of the setting %q has no earlier value, or is in another row", name)
+	}
+	return nil
+}
+
 // counter reads a row of volumeTable or usageTable.
 func (p *pass) counter(key, value []byte) (err error) {
 	if key[0] == volumeTable {

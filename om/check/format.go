@@ -49,6 +49,7 @@ const (
 	pastTable        = 'h'
 	removalTable     = 'H'
 	snapshotTable    = 'c'
+	settingTable     = 'G'
 	historyTable     = 'Y'
 	appliedTable     = 'M'
 )

@@ -153,6 +153,8 @@ func (p *pass) anyRow(key, value []byte) error {
 		return p.history(name, value)
 	case snapshotTable:
 		return p.snapshot(name, value)
+	case settingTable:
+		return p.settingChange(name, value)
 	case volumeTable, usageTable:
 		return p.counter(key, value)
 	case markerTable, versionIDTable, s3NameTable:

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -57,9 +58,27 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 	return dropped, err
 }
 
-// expireMoments drops a page of the moments before a time.
+// settingsPage is the number of changes of settings that one request drops.
+const settingsPage = 10_000
+
+// expireMoments drops a page of the changes of settings before a time or, with their last page, of the moments.
 func (s *Service) expireMoments(ctx context.Context, before int64) error {
 	op := &ompb.ExpireMoments{BeforeNs: before}
-	_, err := s.node.Change(ctx, ompb.New(op))
+	err := s.node.View(func(tx *table.Txn) error {
+		last := state.IndexAt(tx, before)
+		for row, change := range table.SettingChanges.Scan(tx, nil, nil) {
+			if len(op.SettingChanges) == settingsPage {
+				op.BeforeNs = 0 // the moments stay, so the next round continues
+				break
+			}
+			if change.By.Index() <= last {
+				op.SettingChanges = append(op.SettingChanges, bytes.Clone(row))
+			}
+		}
+		return tx.Err()
+	})
+	if err == nil {
+		_, err = s.node.Change(ctx, ompb.New(op))
+	}
 	return err
 }

@@ -56,6 +56,7 @@ func (t *trial) configureBucket() {
 	t.send(oneOf(t,
 		setBucket(b.Name, &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{ObjectLock: lock}}),
 		setBucket(b.Name, &ompb.SetBucket{Change: &ompb.SetBucket_Owner{Owner: t.owner()}}),
+		setBucket(b.Name, &ompb.SetBucket{Change: &ompb.SetBucket_NoObjectLock{NoObjectLock: true}}),
 		setWindow(b.Name, oneOf(t, 0, -1, time.Hour)),
 		setQuota(ofBucket(b.Name), oneOf(t, 0, b.Usage.Bytes+2*MinPartSize), oneOf(t, 0, b.Usage.Objects+1)),
 		notify(t, b.Name, everything("queue")),

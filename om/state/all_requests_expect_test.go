@@ -104,6 +104,12 @@ func (t *trial) expectOfKeys(req *ompb.Request, resp *ompb.Response) {
 				t.expectDeletion(req, op.DeleteKeys.Keys[i], result)
 			}
 		}
+	case *ompb.Request_ReplaceLocks:
+		for _, r := range op.ReplaceLocks.Versions {
+			if v := t.changedVersion(op.ReplaceLocks.Ref, r.Key, r.VersionId); len(r.Left) < len(r.Found) {
+				v.SetLocks(r.Left)
+			}
+		}
 	case *ompb.Request_CreateUpload:
 		u := resp.GetUpload()
 		t.uploads = append(t.uploads, &knownUpload{u.UploadId, op.CreateUpload, u.Bucket.Id, map[uint32]*ompb.CommitPart{}})

@@ -30,16 +30,17 @@ func allMoves() []move {
 		{(*trial).tagObject, 3, true},
 		{(*trial).setObjectACL, 1, true},
 		{(*trial).lockObject, 4, true},
+		{(*trial).releaseLocks, 2, false},
 		{(*trial).continueUpload, 3, true},
 		{(*trial).releaseBlocks, 1, true},
 		{(*trial).forgetDeletedBlocks, 1, true},
 
 		{(*trial).createBucket, 1, false},
 		{(*trial).deleteBucket, 1, false},
-		{(*trial).undeleteBucket, 1, false},
+		{(*trial).undeleteBucket, 2, false},
 		{(*trial).setVersioning, 3, false},
 		{(*trial).configureBucket, 2, false},
-		{(*trial).replicateBucket, 1, false},
+		{(*trial).replicateBucket, 2, false},
 
 		{(*trial).watchMoment, 2, false},
 		{(*trial).undo, 5, false},
@@ -201,6 +202,17 @@ func (t *trial) tagObject() {
 func (t *trial) setObjectACL() {
 	at := t.target()
 	t.send(ompb.New(&ompb.SetKeyACL{Ref: at.ref(), Key: at.key, VersionId: t.versionID(at), Acl: t.acl()}))
+}
+
+// releaseLocks takes back the latest changes of the locks of a version. If it takes back none, the locks must stay.
+func (t *trial) releaseLocks() {
+	at := t.target()
+	if v := oneOf(t, at.versions[at.key]...); v != nil && !v.DeleteMarker {
+		left := v.LockChanges[:t.IntN(len(v.LockChanges)+1)]
+		t.send(ompb.New(&ompb.ReplaceLocks{Ref: at.ref(), Versions: []*ompb.ReplaceLocks_Version{
+			{Key: at.key, VersionId: versionName(v.KeyInfo), Found: v.LockChanges, Left: left},
+		}}))
+	}
 }
 
 func (t *trial) lockObject() {

@@ -50,7 +50,7 @@ func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 		c.noteMoment()
 	}
 	var resp *ompb.Response
-	if err := checkShort(req.User, req.Actor); err != nil {
+	if err := checkShort(req.User, req.Actor, req.AccessKey); err != nil {
 		resp = respond(nil, err)
 	} else {
 		resp = respond(h.run(c, op))

@@ -15,8 +15,8 @@ import (
 var documentKinds = []string{"policy", "cors", "lifecycle", "tagging", "notification"}
 
 // maxDocument is the maximum size of a document, which is one row. AWS's limits are lower: a
-// policy of 20 KiB, CORS rules of 64 KiB, 1000 lifecycle rules.
-const maxDocument = table.MaxValue - 4<<10
+// policy of 20 KiB, CORS rules of 64 KiB, 1000 lifecycle rules. In the history, the row has rules of replication too.
+const maxDocument = table.MaxValue - maxRuleBytes - 4<<10
 
 // checkDocument checks kind, size and format of a document.
 func checkDocument(d *ompb.BucketDocument) error {

@@ -9,11 +9,13 @@ import (
 
 // setBucket changes one property of a bucket.
 func (c *call) setBucket(b *ompb.BucketInfo, r *ompb.SetBucket) (*ompb.Response, error) {
+	record := c.watchSettings(b, ompb.SettingNames()...)
 	if err := c.changeBucket(b, r); err != nil {
 		return nil, err
 	}
 	b.ModifiedNs = c.now()
 	c.putBucket(b)
+	record()
 	return bucketResponse(b), nil
 }
 
@@ -34,17 +36,17 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 		return c.setSchedule(b, change.SnapshotSchedule, r.ProtectHistory)
 	case *ompb.SetBucket_ObjectLock:
 		return setObjectLock(b, change.ObjectLock)
+	case *ompb.SetBucket_NoObjectLock:
+		b.ObjectLock = nil
+		return nil
 	case *ompb.SetBucket_ObjectOwnership:
 		b.ObjectOwnership = change.ObjectOwnership
 		return checkOwnership(b.ObjectOwnership)
-	case *ompb.SetBucket_PublicAccessBlock:
-		b.PublicAccessBlock = change.PublicAccessBlock
+	case *ompb.SetBucket_PublicAccessBlock, *ompb.SetBucket_NoPublicAccessBlock:
+		b.PublicAccessBlock = r.GetPublicAccessBlock()
 		return nil
-	case *ompb.SetBucket_NoPublicAccessBlock:
-		b.PublicAccessBlock = nil
-		return nil
-	case *ompb.SetBucket_Acl:
-		b.Acl = change.Acl
+	case *ompb.SetBucket_Acl, *ompb.SetBucket_NoAcl:
+		b.Acl = r.GetAcl()
 		return checkACL(b.Acl)
 	case *ompb.SetBucket_Encryption:
 		b.BlocksCustomerKeys = change.Encryption.GetBlockCustomerKeys()

@@ -58,7 +58,7 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 	if why.inherits {
 		return c.reserveMoves(len(e.new.Blocks))
 	}
-	if err := cmp.Or(checkKey(e.key()), c.checkLocks(e)); err != nil {
+	if err := cmp.Or(checkKey(e.key()), c.checkLocks(why, e)); err != nil {
 		return err
 	}
 	if err := c.inherit(b, e.key()); err != nil {
@@ -78,11 +78,11 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 }
 
 // checkLocks returns an error if the edit removes a locked version, changes its bytes or weakens its retention.
-func (c *call) checkLocks(e *edit) error {
+func (c *call) checkLocks(why cause, e *edit) error {
 	switch {
 	case !e.inPlace() || e.appended != nil:
 		return locked(e.old, c.earliest(), e.bypass)
-	case proto.Equal(e.old.Retention, e.new.Retention):
+	case why.releases, proto.Equal(e.old.Retention, e.new.Retention):
 		return nil
 	}
 	return checkRetentionChange(e.old.Retention, e.new.Retention, c.earliest(), e.bypass)
@@ -155,6 +155,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	if v.Serial != 0 { // an undo puts it back
 		return
 	}
+	c.noteFirstLocks(b, v)
 	v.Serial, v.Generation = c.nextIDs("version", 1), c.index
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {

@@ -10,6 +10,7 @@ type cause struct {
 	expires    bool // its deletions are reported as expirations
 	undo       bool // it brings back what the bucket had, and must lose nothing that the bucket has now
 	inherits   bool // it only stores a version that clients see already
+	releases   bool // it may weaken any retention
 }
 
 // Copies from another store are not replicated, so two sites cannot send a change back and forth. As in AWS, neither
@@ -22,6 +23,7 @@ var (
 	byUndo      = cause{quota: true, replicates: true, listed: true, undo: true}
 	byAdminUndo = cause{replicates: true, undo: true}
 	byFork      = cause{inherits: true}
+	byRelease   = cause{releases: true} // a target would refuse it
 )
 
 // cause returns the cause of the changes that the request asks for.

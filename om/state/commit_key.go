@@ -35,7 +35,7 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 
 // brief removes what can be large from k, because responses are stored as rows, and what only om needs.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
-	k.Blocks, k.Parts, k.Acl, k.Appends = nil, nil, nil, nil
+	k.Blocks, k.Parts, k.Acl, k.Appends, k.LockChanges = nil, nil, nil, nil, nil
 	k.Latest, k.Imported, k.Replicated, k.Writer, k.AddedBy, k.ByUndo = false, false, false, "", "", false
 	k.OrderNs, k.Origin, k.WrittenIndex, k.WrittenNs, k.AddedIndex, k.CurrentSince = 0, 0, 0, 0, 0, 0
 	return k

@@ -86,7 +86,7 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	}
 	v.Owner, v.Writer, v.AddedBy, v.ByUndo, v.Acl, v.VersionId = b.Owner, "", "", false, nil, ""
 	v.AddedIndex, v.CurrentSince = b.Fork.CreatedIndex, b.Fork.CreatedIndex
-	v.Retention, v.LegalHold, v.LegalHoldOff = nil, false, false
+	v.SetLocks(nil)
 	if v.Meta != nil && b.Fork.Filter.GetNoTags() {
 		v.Meta.Tags = nil
 	}

@@ -121,6 +121,9 @@ func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64,
 const maxMoments = 10_000
 
 func (c *call) expireMoments(r *ompb.ExpireMoments) (*ompb.Response, error) {
+	for _, row := range r.SettingChanges {
+		table.SettingChanges.Delete(c.tx, row)
+	}
 	all := c.clusterHistory()
 	for _, row := range momentsBefore(c.tx, r.BeforeNs, maxMoments) {
 		table.Moments.Delete(c.tx, row)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -63,12 +64,46 @@ func retentionFor(b *ompb.BucketInfo, asked *ompb.Retention, now int64) *ompb.Re
 	if asked.GetMode() != "" {
 		return asked
 	}
-	l := b.ObjectLock
-	if l.GetMode() == "" {
-		return nil
+	return b.ObjectLock.RetentionFrom(now)
+}
+
+// maxLockChanges limits the row of a version, which has all changes of its locks during the last day.
+const maxLockChanges = 50
+
+func (c *call) changeLock(v *ompb.KeyInfo, change *ompb.LockChange) {
+	change.By = c.newAuthor()
+	v.AddLockChange(change, c.earliest()-int64(Guarded))
+}
+
+// noteFirstLocks records who locks a new version. The locks that an undo brings back keep their authors.
+func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo) {
+	retention, held := v.Retention, v.LegalHold
+	if v.SetLocks(v.LockChanges); held != v.LegalHold {
+		c.changeLock(v, &ompb.LockChange{LegalHold: new(held)})
 	}
-	until := time.Unix(0, now).UTC().AddDate(int(l.Years), 0, int(l.Days))
-	return &ompb.Retention{Mode: l.Mode, UntilNs: until.UnixNano()}
+	if retention != v.Retention && !proto.Equal(retention, v.Retention) {
+		change := &ompb.LockChange{Retention: retention}
+		c.changeLock(v, change)
+		if proto.Equal(retention, retentionFor(b, nil, c.latest())) ||
+			proto.Equal(retention, retentionFor(b, nil, v.ModifiedNs)) {
+			change.DefaultAt = change.By.Position
+		}
+	}
+}
+
+// replaceLocks carries out a release that package takeback has planned.
+func (c *call) replaceLocks(b *ompb.BucketInfo, r *ompb.ReplaceLocks) (*ompb.Response, error) {
+	var edits []edit
+	for _, version := range r.Versions {
+		old := c.find(b, version.Key, version.VersionId)
+		if old == nil || !slices.EqualFunc(old.LockChanges, version.Found, (*ompb.LockChange).Equal) {
+			return nil, ozerr.New(ozerr.PreconditionFailed, "key %q has changed meanwhile: try again", version.Key)
+		}
+		v := proto.CloneOf(old)
+		v.SetLocks(version.Left)
+		edits = append(edits, edit{old: old, new: v})
+	}
+	return nil, c.change(b, byRelease, edits...)
 }
 
 func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Response, error) {
@@ -82,7 +117,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	v := proto.CloneOf(old)
 	switch change := r.Change.(type) {
 	case *ompb.SetKeyLock_LegalHold:
-		v.LegalHold, v.LegalHoldOff = change.LegalHold, !change.LegalHold
+		c.changeLock(v, &ompb.LockChange{LegalHold: new(change.LegalHold)})
 	case *ompb.SetKeyLock_Retention:
 		if err := checkRetention(change.Retention, c.earliest()); err != nil {
 			return nil, err
@@ -90,8 +125,12 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 		if v.Retention = change.Retention; v.Retention.GetMode() == "" {
 			v.Retention = nil
 		}
+		c.changeLock(v, &ompb.LockChange{Retention: v.Retention})
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
+	}
+	if len(v.LockChanges) > maxLockChanges {
+		return nil, ozerr.New(ozerr.InvalidRequest, "the locks of the version have changed too often within a day")
 	}
 	return c.changeKey(b, c.cause(), edit{old: old, new: v, bypass: r.BypassGovernance})
 }

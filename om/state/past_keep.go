@@ -110,7 +110,7 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 				p.Meta = v.Meta
 			}
 			p.Acl, p.RelabelledIndex = v.Acl, v.RelabelledIndex
-			p.Retention, p.LegalHold, p.LegalHoldOff = v.Retention, v.LegalHold, v.LegalHoldOff
+			p.SetLocks(v.LockChanges)
 			table.Past.Change(c.tx, it.Key(), p)
 		}
 		if wasCurrent(head, removed) && head.CurrentSince >= v.CurrentSince {

@@ -29,6 +29,9 @@ func (c *call) setQuota(r *ompb.SetQuota) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if b, err := c.sharedBucket(r.Of.GetBucket(), ""); err == nil {
+		defer c.watchSettings(b, ompb.SettingQuota)()
+	}
 	if r.Bytes != nil {
 		u.QuotaBytes = *r.Bytes
 	}

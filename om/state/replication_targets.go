@@ -60,6 +60,7 @@ func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarg
 }
 
 func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
+	defer c.watchSettings(b, ompb.SettingRules, ompb.SettingTargets)()
 	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
 	t, err := targetWithID(all, r.Target), checkCopied(b)
 	switch {
@@ -207,6 +208,7 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 	if len(all.Targets) == 0 {
 		return
 	}
+	defer c.watchSettings(b, ompb.SettingRules, ompb.SettingTargets)()
 	for _, t := range all.Targets {
 		t.Removed, t.Rules, t.Scan, t.Address.Secret, t.Address.SealedSecret = true, nil, nil, "", nil
 	}

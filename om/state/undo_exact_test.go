@@ -250,16 +250,22 @@ func TestUndoWithoutAWindow(t *testing.T) {
 	m.wantKeys("bkt", atSnapshot("present"), "k 2", "new 3")
 }
 
+// A default that is younger than the moment may be the work of an attacker.
 func TestUndoGivesACopyTheDefaultRetention(t *testing.T) {
-	m := undoMachine(t)
-	m.must(setVersions("bkt", enabled))
-	m.put("bkt", "k", 1)
-	at := m.thisState()
-	m.put("bkt", "k", 2)
-	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{Mode: governance, Days: 1}}}))
-	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
-	if k := m.must(get("bkt", "k")).GetKey().Key; k.Size != 1 || k.Retention.GetUntilNs() <= m.now {
-		t.Errorf("%v", k)
+	for _, younger := range []bool{false, true} {
+		m := undoMachine(t)
+		m.must(setVersions("bkt", enabled))
+		m.put("bkt", "k", 1)
+		at := m.thisState()
+		m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{Mode: governance, Days: 1}}}))
+		if !younger {
+			at = m.thisState()
+		}
+		m.put("bkt", "k", 2)
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
+		if k := m.must(get("bkt", "k")).GetKey().Key; k.Size != 1 || (k.Retention.GetUntilNs() <= m.now) != younger {
+			t.Errorf("younger: %t, %v", younger, k)
+		}
 	}
 }
 

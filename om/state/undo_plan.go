@@ -46,7 +46,11 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 		u.began = binary.BigEndian.Uint64(token)
 		u.from = undoCursor{string(token[n:]), decodeOrder(token[8:]), lastPosition(token[:n])}
 	}
+	u.plan.AtIndex, u.plan.UntilIndex = u.at, u.until
 	u.addKeys()
+	for _, step := range u.plan.Steps {
+		step.Restore.MomentIndex, step.Version.LockChanges = u.at, nil // these can be many
+	}
 	return &ompb.Response{Result: &ompb.Response_UndoPlan{UndoPlan: u.plan}}, nil
 }
 

@@ -25,7 +25,7 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	for _, k := range r.Keys {
 		c.moved = 0
 		if !errors.Is(err, ozerr.Unavailable) {
-			err = c.restore(b, k)
+			err = c.restore(c.withoutLaterDefault(b, k.MomentIndex), k)
 		}
 		if len(out.Errors) == 0 && errors.Is(err, ozerr.Unavailable) {
 			return nil, err
@@ -178,7 +178,7 @@ func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo
 		if _, err := c.predecessor(b, r.DeletedId); err != nil {
 			return nil
 		}
-		v.Retention, v.LegalHold, v.LegalHoldOff = nil, false, false
+		v.SetLocks(nil)
 	}
 	if v.Acl != nil && b.PublicAccessBlock.GetBlockPublicAcls() {
 		v.Acl.Grants = slices.DeleteFunc(v.Acl.Grants, func(g *ompb.Grant) bool {

@@ -41,6 +41,7 @@ var (
 	Removals       = rowsOf[ompb.Removal]('H')
 	Moments        = Raw{'m'}
 	Snapshots      = rowsOf[ompb.SnapshotInfo]('c')
+	SettingChanges = rowsOf[ompb.SettingChange]('G')
 	Inherited      = Raw{'f'}
 	Histories      = decodedOf[ompb.BucketHistory]('Y')
 	ClusterHistory = decodedOf[ompb.ClusterHistory]('Z')

@@ -319,6 +319,9 @@ type Request struct {
 	UserAgent     string `protobuf:"bytes,103,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"`
 	// The user or role of IAM that acts for `user`, for the history of buckets; "": user.
 	Actor string `protobuf:"bytes,240,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The permanent access key that has signed the request of S3, or has begun its session; "": none.
+	AccessKey     string `protobuf:"bytes,810,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	UndoesSetting bool   `protobuf:"varint,811,opt,name=undoes_setting,json=undoesSetting,proto3" json:"undoes_setting,omitempty"` // the leader sends the request for UndoSettings
 	// The change was copied from another store, so it is not replicated.
 	Replica    bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
 	Replicated bool `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"` // that was by replication, and not by an import
@@ -424,6 +427,9 @@ type Request struct {
 	//	*Request_ListSnapshots
 	//	*Request_DiffKeys
 	//	*Request_ForkBucket
+	//	*Request_UndoSettings
+	//	*Request_ReleaseLocks
+	//	*Request_ReplaceLocks
 	//	*Request_ConfigureHistory
 	//	*Request_ExpireHistory
 	//	*Request_ExpireMoments
@@ -545,6 +551,20 @@ func (x *Request) GetActor() string {
 		return x.Actor
 	}
 	return ""
+}
+
+func (x *Request) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *Request) GetUndoesSetting() bool {
+	if x != nil {
+		return x.UndoesSetting
+	}
+	return false
 }
 
 func (x *Request) GetReplica() bool {
@@ -1468,6 +1488,33 @@ func (x *Request) GetForkBucket() *ForkBucket {
 	return nil
 }
 
+func (x *Request) GetUndoSettings() *UndoSettings {
+	if x != nil {
+		if x, ok := x.Op.(*Request_UndoSettings); ok {
+			return x.UndoSettings
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReleaseLocks() *ReleaseLocks {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ReleaseLocks); ok {
+			return x.ReleaseLocks
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReplaceLocks() *ReplaceLocks {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ReplaceLocks); ok {
+			return x.ReplaceLocks
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetConfigureHistory() *ConfigureHistory {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ConfigureHistory); ok {
@@ -1908,6 +1955,18 @@ type Request_ForkBucket struct {
 	ForkBucket *ForkBucket `protobuf:"bytes,230,opt,name=fork_bucket,json=forkBucket,proto3,oneof"`
 }
 
+type Request_UndoSettings struct {
+	UndoSettings *UndoSettings `protobuf:"bytes,812,opt,name=undo_settings,json=undoSettings,proto3,oneof"`
+}
+
+type Request_ReleaseLocks struct {
+	ReleaseLocks *ReleaseLocks `protobuf:"bytes,813,opt,name=release_locks,json=releaseLocks,proto3,oneof"`
+}
+
+type Request_ReplaceLocks struct {
+	ReplaceLocks *ReplaceLocks `protobuf:"bytes,814,opt,name=replace_locks,json=replaceLocks,proto3,oneof"`
+}
+
 type Request_ConfigureHistory struct {
 	ConfigureHistory *ConfigureHistory `protobuf:"bytes,231,opt,name=configure_history,json=configureHistory,proto3,oneof"`
 }
@@ -2124,6 +2183,12 @@ func (*Request_DiffKeys) isRequest_Op() {}
 
 func (*Request_ForkBucket) isRequest_Op() {}
 
+func (*Request_UndoSettings) isRequest_Op() {}
+
+func (*Request_ReleaseLocks) isRequest_Op() {}
+
+func (*Request_ReplaceLocks) isRequest_Op() {}
+
 func (*Request_ConfigureHistory) isRequest_Op() {}
 
 func (*Request_ExpireHistory) isRequest_Op() {}
@@ -2244,6 +2309,8 @@ type Response struct {
 	//	*Response_Snapshot
 	//	*Response_Snapshots
 	//	*Response_Diff
+	//	*Response_SettingsUndo
+	//	*Response_ReleasedLocks
 	//	*Response_Check
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
@@ -2672,6 +2739,24 @@ func (x *Response) GetDiff() *KeyDiff {
 	return nil
 }
 
+func (x *Response) GetSettingsUndo() *SettingsUndo {
+	if x != nil {
+		if x, ok := x.Result.(*Response_SettingsUndo); ok {
+			return x.SettingsUndo
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetReleasedLocks() *ReleasedLocks {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ReleasedLocks); ok {
+			return x.ReleasedLocks
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetCheck() *CheckReport {
 	if x != nil {
 		if x, ok := x.Result.(*Response_Check); ok {
@@ -2853,6 +2938,14 @@ type Response_Diff struct {
 	Diff *KeyDiff `protobuf:"bytes,225,opt,name=diff,proto3,oneof"`
 }
 
+type Response_SettingsUndo struct {
+	SettingsUndo *SettingsUndo `protobuf:"bytes,812,opt,name=settings_undo,json=settingsUndo,proto3,oneof"`
+}
+
+type Response_ReleasedLocks struct {
+	ReleasedLocks *ReleasedLocks `protobuf:"bytes,813,opt,name=released_locks,json=releasedLocks,proto3,oneof"`
+}
+
 type Response_Check struct {
 	Check *CheckReport `protobuf:"bytes,700,opt,name=check,proto3,oneof"`
 }
@@ -2940,6 +3033,10 @@ func (*Response_Snapshot) isResponse_Result() {}
 func (*Response_Snapshots) isResponse_Result() {}
 
 func (*Response_Diff) isResponse_Result() {}
+
+func (*Response_SettingsUndo) isResponse_Result() {}
+
+func (*Response_ReleasedLocks) isResponse_Result() {}
 
 func (*Response_Check) isResponse_Result() {}
 
@@ -4449,10 +4546,12 @@ type SetBucket struct {
 	//
 	//	*SetBucket_Versioning
 	//	*SetBucket_ObjectLock
+	//	*SetBucket_NoObjectLock
 	//	*SetBucket_ObjectOwnership
 	//	*SetBucket_PublicAccessBlock
 	//	*SetBucket_NoPublicAccessBlock
 	//	*SetBucket_Acl
+	//	*SetBucket_NoAcl
 	//	*SetBucket_Encryption
 	//	*SetBucket_Document
 	//	*SetBucket_Owner
@@ -4537,6 +4636,15 @@ func (x *SetBucket) GetObjectLock() *ObjectLock {
 	return nil
 }
 
+func (x *SetBucket) GetNoObjectLock() bool {
+	if x != nil {
+		if x, ok := x.Change.(*SetBucket_NoObjectLock); ok {
+			return x.NoObjectLock
+		}
+	}
+	return false
+}
+
 func (x *SetBucket) GetObjectOwnership() string {
 	if x != nil {
 		if x, ok := x.Change.(*SetBucket_ObjectOwnership); ok {
@@ -4571,6 +4679,15 @@ func (x *SetBucket) GetAcl() *ACL {
 		}
 	}
 	return nil
+}
+
+func (x *SetBucket) GetNoAcl() bool {
+	if x != nil {
+		if x, ok := x.Change.(*SetBucket_NoAcl); ok {
+			return x.NoAcl
+		}
+	}
+	return false
 }
 
 func (x *SetBucket) GetEncryption() *DefaultEncryption {
@@ -4661,7 +4778,11 @@ type SetBucket_Versioning struct {
 }
 
 type SetBucket_ObjectLock struct {
-	ObjectLock *ObjectLock `protobuf:"bytes,11,opt,name=object_lock,json=objectLock,proto3,oneof"` // enables object lock, which cannot be disabled, or changes its default
+	ObjectLock *ObjectLock `protobuf:"bytes,11,opt,name=object_lock,json=objectLock,proto3,oneof"` // enables object lock, or changes its default
+}
+
+type SetBucket_NoObjectLock struct {
+	NoObjectLock bool `protobuf:"varint,810,opt,name=no_object_lock,json=noObjectLock,proto3,oneof"` // disables it; only with Request.undoes_setting
 }
 
 type SetBucket_ObjectOwnership struct {
@@ -4678,6 +4799,10 @@ type SetBucket_NoPublicAccessBlock struct {
 
 type SetBucket_Acl struct {
 	Acl *ACL `protobuf:"bytes,14,opt,name=acl,proto3,oneof"`
+}
+
+type SetBucket_NoAcl struct {
+	NoAcl bool `protobuf:"varint,811,opt,name=no_acl,json=noAcl,proto3,oneof"` // removes it
 }
 
 type SetBucket_Encryption struct {
@@ -4716,6 +4841,8 @@ func (*SetBucket_Versioning) isSetBucket_Change() {}
 
 func (*SetBucket_ObjectLock) isSetBucket_Change() {}
 
+func (*SetBucket_NoObjectLock) isSetBucket_Change() {}
+
 func (*SetBucket_ObjectOwnership) isSetBucket_Change() {}
 
 func (*SetBucket_PublicAccessBlock) isSetBucket_Change() {}
@@ -4723,6 +4850,8 @@ func (*SetBucket_PublicAccessBlock) isSetBucket_Change() {}
 func (*SetBucket_NoPublicAccessBlock) isSetBucket_Change() {}
 
 func (*SetBucket_Acl) isSetBucket_Change() {}
+
+func (*SetBucket_NoAcl) isSetBucket_Change() {}
 
 func (*SetBucket_Encryption) isSetBucket_Change() {}
 
@@ -5755,15 +5884,16 @@ type KeyInfo struct {
 	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
 	// itself keep them.
-	WrittenIndex    uint64 `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
-	WrittenNs       int64  `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
-	AddedIndex      uint64 `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
-	Generation      uint64 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
-	CurrentSince    uint64 `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
-	RelabelledIndex uint64 `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
-	Writer          string `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
-	ByUndo          bool   `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
-	AddedBy         string `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who added it at added_index; "": the writer
+	WrittenIndex    uint64        `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
+	WrittenNs       int64         `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
+	AddedIndex      uint64        `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
+	Generation      uint64        `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
+	CurrentSince    uint64        `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
+	RelabelledIndex uint64        `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
+	Writer          string        `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
+	ByUndo          bool          `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
+	AddedBy         string        `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who added it at added_index; "": the writer
+	LockChanges     []*LockChange `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -6034,6 +6164,13 @@ func (x *KeyInfo) GetAddedBy() string {
 		return x.AddedBy
 	}
 	return ""
+}
+
+func (x *KeyInfo) GetLockChanges() []*LockChange {
+	if x != nil {
+		return x.LockChanges
+	}
+	return nil
 }
 
 // Appends has the state of the parts of a key, so that the next append does not have to read
@@ -16123,6 +16260,8 @@ type UndoPlan struct {
 	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has another object there
 	Shared        *KeySample             `protobuf:"bytes,621,opt,name=shared,proto3" json:"shared,omitempty"`                           // keys that `by` and another user have changed, and that keep the change of the other
 	Relabelled    *KeySample             `protobuf:"bytes,3,opt,name=relabelled,proto3" json:"relabelled,omitempty"`                     // keys with an object of `at` whose tags or ACL have changed since, and stay so
+	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`         // the raft indexes of PlanUndo.at and PlanUndo.until
+	UntilIndex    uint64                 `protobuf:"varint,811,opt,name=until_index,json=untilIndex,proto3" json:"until_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16211,6 +16350,20 @@ func (x *UndoPlan) GetRelabelled() *KeySample {
 		return x.Relabelled
 	}
 	return nil
+}
+
+func (x *UndoPlan) GetAtIndex() uint64 {
+	if x != nil {
+		return x.AtIndex
+	}
+	return 0
+}
+
+func (x *UndoPlan) GetUntilIndex() uint64 {
+	if x != nil {
+		return x.UntilIndex
+	}
+	return 0
 }
 
 // KeySample is a number of keys, and the first of them.
@@ -16371,6 +16524,7 @@ type KeyToRestore struct {
 	DeletedId      uint64                 `protobuf:"varint,471,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`        // as in PlanUndo
 	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete and noncurrent: order_ns and serial of a copy from another store to remove
 	OnlyContent    bool                   `protobuf:"varint,8,opt,name=only_content,json=onlyContent,proto3" json:"only_content,omitempty"`    // a new version gets the content, and the past version itself returns in a later step
+	MomentIndex    uint64                 `protobuf:"varint,810,opt,name=moment_index,json=momentIndex,proto3" json:"moment_index,omitempty"`  // a default retention that the bucket has got since then does not apply; 0: unset
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -16473,6 +16627,13 @@ func (x *KeyToRestore) GetOnlyContent() bool {
 		return x.OnlyContent
 	}
 	return false
+}
+
+func (x *KeyToRestore) GetMomentIndex() uint64 {
+	if x != nil {
+		return x.MomentIndex
+	}
+	return 0
 }
 
 // RestoreKeys makes past versions current again, with their metadata, owners, ACLs, locks and
@@ -18076,10 +18237,11 @@ func (x *ExpireHistory) GetKeepUndone() bool {
 
 // ExpireMoments drops a page of the moments before a time, which At then can no longer name.
 type ExpireMoments struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BeforeNs      int64                  `protobuf:"varint,1,opt,name=before_ns,json=beforeNs,proto3" json:"before_ns,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	BeforeNs       int64                  `protobuf:"varint,1,opt,name=before_ns,json=beforeNs,proto3" json:"before_ns,omitempty"`
+	SettingChanges [][]byte               `protobuf:"bytes,2,rep,name=setting_changes,json=settingChanges,proto3" json:"setting_changes,omitempty"` // the row keys of those that are dropped too
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExpireMoments) Reset() {
@@ -18119,6 +18281,712 @@ func (x *ExpireMoments) GetBeforeNs() int64 {
 	return 0
 }
 
+func (x *ExpireMoments) GetSettingChanges() [][]byte {
+	if x != nil {
+		return x.SettingChanges
+	}
+	return nil
+}
+
+// Author says who has changed a setting or a lock, and when.
+type Author struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`                            // Request.actor, or else Request.user
+	AccessKey     string                 `protobuf:"bytes,2,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"` // as in Request
+	TimeNs        int64                  `protobuf:"varint,3,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`         // the earliest possible time
+	Position      []byte                 `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`                    // in the log: raft index u64, ordinal u32
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Author) Reset() {
+	*x = Author{}
+	mi := &file_ompb_om_proto_msgTypes[192]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Author) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Author) ProtoMessage() {}
+
+func (x *Author) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[192]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Author.ProtoReflect.Descriptor instead.
+func (*Author) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+}
+
+func (x *Author) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Author) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *Author) GetTimeNs() int64 {
+	if x != nil {
+		return x.TimeNs
+	}
+	return 0
+}
+
+func (x *Author) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+// Setting is the value of one setting of a bucket, mostly as the request that sets it, without the bucket.
+type Setting struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Value:
+	//
+	//	*Setting_Property
+	//	*Setting_Quota
+	//	*Setting_Rules
+	//	*Setting_Targets
+	Value         isSetting_Value `protobuf_oneof:"value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Setting) Reset() {
+	*x = Setting{}
+	mi := &file_ompb_om_proto_msgTypes[193]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Setting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Setting) ProtoMessage() {}
+
+func (x *Setting) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[193]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Setting.ProtoReflect.Descriptor instead.
+func (*Setting) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+}
+
+func (x *Setting) GetValue() isSetting_Value {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *Setting) GetProperty() *SetBucket {
+	if x != nil {
+		if x, ok := x.Value.(*Setting_Property); ok {
+			return x.Property
+		}
+	}
+	return nil
+}
+
+func (x *Setting) GetQuota() *SetQuota {
+	if x != nil {
+		if x, ok := x.Value.(*Setting_Quota); ok {
+			return x.Quota
+		}
+	}
+	return nil
+}
+
+func (x *Setting) GetRules() *ChangeTargets_Rules {
+	if x != nil {
+		if x, ok := x.Value.(*Setting_Rules); ok {
+			return x.Rules
+		}
+	}
+	return nil
+}
+
+func (x *Setting) GetTargets() *ReplicationTargets {
+	if x != nil {
+		if x, ok := x.Value.(*Setting_Targets); ok {
+			return x.Targets
+		}
+	}
+	return nil
+}
+
+type isSetting_Value interface {
+	isSetting_Value()
+}
+
+type Setting_Property struct {
+	Property *SetBucket `protobuf:"bytes,1,opt,name=property,proto3,oneof"`
+}
+
+type Setting_Quota struct {
+	Quota *SetQuota `protobuf:"bytes,2,opt,name=quota,proto3,oneof"`
+}
+
+type Setting_Rules struct {
+	Rules *ChangeTargets_Rules `protobuf:"bytes,3,opt,name=rules,proto3,oneof"`
+}
+
+type Setting_Targets struct {
+	Targets *ReplicationTargets `protobuf:"bytes,4,opt,name=targets,proto3,oneof"` // only their ids and their addresses, without secrets
+}
+
+func (*Setting_Property) isSetting_Value() {}
+
+func (*Setting_Quota) isSetting_Value() {}
+
+func (*Setting_Rules) isSetting_Value() {}
+
+func (*Setting_Targets) isSetting_Value() {}
+
+// SettingChange is a row of the history of settings.
+type SettingChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	By            *Author                `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	Before        *Setting               `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	ByUndo        bool                   `protobuf:"varint,3,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingChange) Reset() {
+	*x = SettingChange{}
+	mi := &file_ompb_om_proto_msgTypes[194]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingChange) ProtoMessage() {}
+
+func (x *SettingChange) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[194]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
+func (*SettingChange) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+}
+
+func (x *SettingChange) GetBy() *Author {
+	if x != nil {
+		return x.By
+	}
+	return nil
+}
+
+func (x *SettingChange) GetBefore() *Setting {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *SettingChange) GetByUndo() bool {
+	if x != nil {
+		return x.ByUndo
+	}
+	return false
+}
+
+// UndoSettings gives the settings of a bucket the values of a moment. The fields are as in PlanUndo. Only an exact undo
+// turns off versioning and object lock.
+type UndoSettings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	At            *At                    `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"` // unset: only name the users of the whole history
+	Until         *At                    `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	Exact         bool                   `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
+	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndoSettings) Reset() {
+	*x = UndoSettings{}
+	mi := &file_ompb_om_proto_msgTypes[195]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoSettings) ProtoMessage() {}
+
+func (x *UndoSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[195]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
+func (*UndoSettings) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+}
+
+func (x *UndoSettings) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *UndoSettings) GetAt() *At {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *UndoSettings) GetUntil() *At {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *UndoSettings) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *UndoSettings) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *UndoSettings) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type SettingsUndo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Steps         []*SettingsUndo_Step   `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`     // for the settings that differ from those of the moment
+	Users         []*SettingsUndo_User   `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`     // only without UndoSettings.at; at most 100
+	Lockers       []string               `protobuf:"bytes,3,rep,name=lockers,proto3" json:"lockers,omitempty"` // the access keys of the selected changes of object lock
+	AtIndex       uint64                 `protobuf:"varint,4,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`
+	BeforeIndex   uint64                 `protobuf:"varint,5,opt,name=before_index,json=beforeIndex,proto3" json:"before_index,omitempty"` // the steps were carried out between these raft indexes
+	AfterIndex    uint64                 `protobuf:"varint,6,opt,name=after_index,json=afterIndex,proto3" json:"after_index,omitempty"`
+	KnownFromNs   int64                  `protobuf:"varint,7,opt,name=known_from_ns,json=knownFromNs,proto3" json:"known_from_ns,omitempty"` // set if the history of settings does not reach back to the moment
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsUndo) Reset() {
+	*x = SettingsUndo{}
+	mi := &file_ompb_om_proto_msgTypes[196]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsUndo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsUndo) ProtoMessage() {}
+
+func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[196]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
+func (*SettingsUndo) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+}
+
+func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *SettingsUndo) GetUsers() []*SettingsUndo_User {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *SettingsUndo) GetLockers() []string {
+	if x != nil {
+		return x.Lockers
+	}
+	return nil
+}
+
+func (x *SettingsUndo) GetAtIndex() uint64 {
+	if x != nil {
+		return x.AtIndex
+	}
+	return 0
+}
+
+func (x *SettingsUndo) GetBeforeIndex() uint64 {
+	if x != nil {
+		return x.BeforeIndex
+	}
+	return 0
+}
+
+func (x *SettingsUndo) GetAfterIndex() uint64 {
+	if x != nil {
+		return x.AfterIndex
+	}
+	return 0
+}
+
+func (x *SettingsUndo) GetKnownFromNs() int64 {
+	if x != nil {
+		return x.KnownFromNs
+	}
+	return 0
+}
+
+// LockChange is a change of the retention or of the legal hold of a version.
+type LockChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	By            *Author                `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	LegalHold     *bool                  `protobuf:"varint,2,opt,name=legal_hold,json=legalHold,proto3,oneof" json:"legal_hold,omitempty"` // unset: the change is about the retention
+	Retention     *Retention             `protobuf:"bytes,3,opt,name=retention,proto3" json:"retention,omitempty"`
+	DefaultAt     []byte                 `protobuf:"bytes,4,opt,name=default_at,json=defaultAt,proto3" json:"default_at,omitempty"` // the retention is the default that the bucket had before this position in the log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockChange) Reset() {
+	*x = LockChange{}
+	mi := &file_ompb_om_proto_msgTypes[197]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockChange) ProtoMessage() {}
+
+func (x *LockChange) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[197]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
+func (*LockChange) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+}
+
+func (x *LockChange) GetBy() *Author {
+	if x != nil {
+		return x.By
+	}
+	return nil
+}
+
+func (x *LockChange) GetLegalHold() bool {
+	if x != nil && x.LegalHold != nil {
+		return *x.LegalHold
+	}
+	return false
+}
+
+func (x *LockChange) GetRetention() *Retention {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
+}
+
+func (x *LockChange) GetDefaultAt() []byte {
+	if x != nil {
+		return x.DefaultAt
+	}
+	return nil
+}
+
+// ReleaseLocks takes back what some access keys have done to the locks of a page of versions during the last day.
+type ReleaseLocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`                              // of access keys or users; none: only count, by access key
+	AfterIndex    uint64                 `protobuf:"varint,3,opt,name=after_index,json=afterIndex,proto3" json:"after_index,omitempty"` // only later changes
+	SinceNs       int64                  `protobuf:"varint,4,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`          // likewise
+	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	From          []byte                 `protobuf:"bytes,6,opt,name=from,proto3" json:"from,omitempty"` // ReleasedLocks.next of the previous page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseLocks) Reset() {
+	*x = ReleaseLocks{}
+	mi := &file_ompb_om_proto_msgTypes[198]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseLocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseLocks) ProtoMessage() {}
+
+func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[198]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
+func (*ReleaseLocks) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+}
+
+func (x *ReleaseLocks) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *ReleaseLocks) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ReleaseLocks) GetAfterIndex() uint64 {
+	if x != nil {
+		return x.AfterIndex
+	}
+	return 0
+}
+
+func (x *ReleaseLocks) GetSinceNs() int64 {
+	if x != nil {
+		return x.SinceNs
+	}
+	return 0
+}
+
+func (x *ReleaseLocks) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ReleaseLocks) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+type ReleasedLocks struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Counts         []*ReleasedLocks_Count `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
+	Next           []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                            // empty on the last page
+	DefaultRemains bool                   `protobuf:"varint,3,opt,name=default_remains,json=defaultRemains,proto3" json:"default_remains,omitempty"` // the default retention of the bucket is the work of one of the names
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ReleasedLocks) Reset() {
+	*x = ReleasedLocks{}
+	mi := &file_ompb_om_proto_msgTypes[199]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleasedLocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleasedLocks) ProtoMessage() {}
+
+func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[199]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
+func (*ReleasedLocks) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+}
+
+func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *ReleasedLocks) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *ReleasedLocks) GetDefaultRemains() bool {
+	if x != nil {
+		return x.DefaultRemains
+	}
+	return false
+}
+
+// ReplaceLocks gives versions the locks that follow from other changes than they have. It fails with
+// PRECONDITION_FAILED if one of them has changed.
+type ReplaceLocks struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Ref           *BucketRef              `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	ExpectedOwner string                  `protobuf:"bytes,2,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
+	Versions      []*ReplaceLocks_Version `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceLocks) Reset() {
+	*x = ReplaceLocks{}
+	mi := &file_ompb_om_proto_msgTypes[200]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceLocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceLocks) ProtoMessage() {}
+
+func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[200]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
+func (*ReplaceLocks) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+}
+
+func (x *ReplaceLocks) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *ReplaceLocks) GetExpectedOwner() string {
+	if x != nil {
+		return x.ExpectedOwner
+	}
+	return ""
+}
+
+func (x *ReplaceLocks) GetVersions() []*ReplaceLocks_Version {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
 // CopyFork copies the next page of keys to a fork. The response is the bucket.
 type CopyFork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18130,7 +18998,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18142,7 +19010,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18155,7 +19023,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -18186,7 +19054,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18198,7 +19066,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18211,7 +19079,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -18279,7 +19147,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18291,7 +19159,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18304,7 +19172,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -18510,7 +19378,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18522,7 +19390,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18535,7 +19403,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Removal) GetKey() string {
@@ -18631,7 +19499,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18643,7 +19511,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18656,7 +19524,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -18718,7 +19586,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18730,7 +19598,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18756,6 +19624,270 @@ func (x *ChangeTargets_Rules) GetDocument() []byte {
 func (x *ChangeTargets_Rules) GetRules() []*ReplicationRule {
 	if x != nil {
 		return x.Rules
+	}
+	return nil
+}
+
+type SettingsUndo_Step struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`
+	Users         []string               `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`                           // some of those who have changed it
+	ChangedNs     int64                  `protobuf:"varint,3,opt,name=changed_ns,json=changedNs,proto3" json:"changed_ns,omitempty"` // of the first change
+	Stays         string                 `protobuf:"bytes,4,opt,name=stays,proto3" json:"stays,omitempty"`                           // why the undo leaves the setting alone; "": it does not
+	Error         *commonpb.Error        `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsUndo_Step) Reset() {
+	*x = SettingsUndo_Step{}
+	mi := &file_ompb_om_proto_msgTypes[221]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsUndo_Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsUndo_Step) ProtoMessage() {}
+
+func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[221]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
+func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{196, 0}
+}
+
+func (x *SettingsUndo_Step) GetSetting() string {
+	if x != nil {
+		return x.Setting
+	}
+	return ""
+}
+
+func (x *SettingsUndo_Step) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *SettingsUndo_Step) GetChangedNs() int64 {
+	if x != nil {
+		return x.ChangedNs
+	}
+	return 0
+}
+
+func (x *SettingsUndo_Step) GetStays() string {
+	if x != nil {
+		return x.Stays
+	}
+	return ""
+}
+
+func (x *SettingsUndo_Step) GetError() *commonpb.Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+type SettingsUndo_User struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         *Author                `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"` // of the user's first change
+	Settings      []string               `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsUndo_User) Reset() {
+	*x = SettingsUndo_User{}
+	mi := &file_ompb_om_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsUndo_User) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsUndo_User) ProtoMessage() {}
+
+func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
+func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{196, 1}
+}
+
+func (x *SettingsUndo_User) GetFirst() *Author {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *SettingsUndo_User) GetSettings() []string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+type ReleasedLocks_Count struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // "" if the request has names
+	AccessKey     string                 `protobuf:"bytes,2,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	Versions      uint64                 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleasedLocks_Count) Reset() {
+	*x = ReleasedLocks_Count{}
+	mi := &file_ompb_om_proto_msgTypes[223]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleasedLocks_Count) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleasedLocks_Count) ProtoMessage() {}
+
+func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[223]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
+func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{199, 0}
+}
+
+func (x *ReleasedLocks_Count) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ReleasedLocks_Count) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *ReleasedLocks_Count) GetVersions() uint64 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *ReleasedLocks_Count) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type ReplaceLocks_Version struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	VersionId     string                 `protobuf:"bytes,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	Found         []*LockChange          `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
+	Left          []*LockChange          `protobuf:"bytes,4,rep,name=left,proto3" json:"left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceLocks_Version) Reset() {
+	*x = ReplaceLocks_Version{}
+	mi := &file_ompb_om_proto_msgTypes[224]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceLocks_Version) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceLocks_Version) ProtoMessage() {}
+
+func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[224]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
+func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{200, 0}
+}
+
+func (x *ReplaceLocks_Version) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ReplaceLocks_Version) GetVersionId() string {
+	if x != nil {
+		return x.VersionId
+	}
+	return ""
+}
+
+func (x *ReplaceLocks_Version) GetFound() []*LockChange {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *ReplaceLocks_Version) GetLeft() []*LockChange {
+	if x != nil {
+		return x.Left
 	}
 	return nil
 }
@@ -18795,7 +19927,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\"\x8c=\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\"\xb0?\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -18812,7 +19944,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eclient_address\x18f \x01(\tR\rclientAddress\x12\x1d\n" +
 	"\n" +
 	"user_agent\x18g \x01(\tR\tuserAgent\x12\x15\n" +
-	"\x05actor\x18\xf0\x01 \x01(\tR\x05actor\x12\x19\n" +
+	"\x05actor\x18\xf0\x01 \x01(\tR\x05actor\x12\x1e\n" +
+	"\n" +
+	"access_key\x18\xaa\x06 \x01(\tR\taccessKey\x12&\n" +
+	"\x0eundoes_setting\x18\xab\x06 \x01(\bR\rundoesSetting\x12\x19\n" +
 	"\areplica\x18\xcd\x01 \x01(\bR\areplica\x12\x1f\n" +
 	"\n" +
 	"replicated\x18\xda\x04 \x01(\bR\n" +
@@ -18943,7 +20078,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0elist_snapshots\x18\xe4\x01 \x01(\v2\x17.ozone.om.ListSnapshotsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistSnapshots\x12:\n" +
 	"\tdiff_keys\x18\xe5\x01 \x01(\v2\x12.ozone.om.DiffKeysB\x06\x82\xb5\x18\x02\b\x01H\x00R\bdiffKeys\x12B\n" +
 	"\vfork_bucket\x18\xe6\x01 \x01(\v2\x14.ozone.om.ForkBucketB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\n" +
-	"forkBucket\x12R\n" +
+	"forkBucket\x12H\n" +
+	"\rundo_settings\x18\xac\x06 \x01(\v2\x16.ozone.om.UndoSettingsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\fundoSettings\x12H\n" +
+	"\rrelease_locks\x18\xad\x06 \x01(\v2\x16.ozone.om.ReleaseLocksB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\freleaseLocks\x12F\n" +
+	"\rreplace_locks\x18\xae\x06 \x01(\v2\x16.ozone.om.ReplaceLocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\freplaceLocks\x12R\n" +
 	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10configureHistory\x12I\n" +
 	"\x0eexpire_history\x18\xe8\x01 \x01(\v2\x17.ozone.om.ExpireHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireHistory\x12I\n" +
 	"\x0eexpire_moments\x18\xe9\x01 \x01(\v2\x17.ozone.om.ExpireMomentsB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireMoments\x12:\n" +
@@ -18963,7 +20101,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xbc\x11\n" +
+	"\x05LOCAL\x10\x05\"\xbf\x12\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -19010,7 +20148,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\adropped\x18\xde\x01 \x01(\v2\x11.ozone.om.DroppedH\x00R\adropped\x125\n" +
 	"\bsnapshot\x18\xdf\x01 \x01(\v2\x16.ozone.om.SnapshotInfoH\x00R\bsnapshot\x127\n" +
 	"\tsnapshots\x18\xe0\x01 \x01(\v2\x16.ozone.om.SnapshotListH\x00R\tsnapshots\x12(\n" +
-	"\x04diff\x18\xe1\x01 \x01(\v2\x11.ozone.om.KeyDiffH\x00R\x04diff\x12.\n" +
+	"\x04diff\x18\xe1\x01 \x01(\v2\x11.ozone.om.KeyDiffH\x00R\x04diff\x12>\n" +
+	"\rsettings_undo\x18\xac\x06 \x01(\v2\x16.ozone.om.SettingsUndoH\x00R\fsettingsUndo\x12A\n" +
+	"\x0ereleased_locks\x18\xad\x06 \x01(\v2\x17.ozone.om.ReleasedLocksH\x00R\rreleasedLocks\x12.\n" +
 	"\x05check\x18\xbc\x05 \x01(\v2\x15.ozone.om.CheckReportH\x00R\x05checkB\b\n" +
 	"\x06result\"<\n" +
 	"\fCreateVolume\x12\x16\n" +
@@ -19147,7 +20287,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03uri\x18\x02 \x01(\tR\x03uri\x12\x1e\n" +
 	"\n" +
 	"permission\x18\x03 \x01(\tR\n" +
-	"permission\"\xcb\x06\n" +
+	"permission\"\x8e\a\n" +
 	"\tSetBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12 \n" +
@@ -19156,11 +20296,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	" \x01(\tH\x00R\n" +
 	"versioning\x127\n" +
 	"\vobject_lock\x18\v \x01(\v2\x14.ozone.om.ObjectLockH\x00R\n" +
-	"objectLock\x12+\n" +
+	"objectLock\x12'\n" +
+	"\x0eno_object_lock\x18\xaa\x06 \x01(\bH\x00R\fnoObjectLock\x12+\n" +
 	"\x10object_ownership\x18\f \x01(\tH\x00R\x0fobjectOwnership\x12M\n" +
 	"\x13public_access_block\x18\r \x01(\v2\x1b.ozone.om.PublicAccessBlockH\x00R\x11publicAccessBlock\x125\n" +
 	"\x16no_public_access_block\x18\x12 \x01(\bH\x00R\x13noPublicAccessBlock\x12!\n" +
-	"\x03acl\x18\x0e \x01(\v2\r.ozone.om.ACLH\x00R\x03acl\x12=\n" +
+	"\x03acl\x18\x0e \x01(\v2\r.ozone.om.ACLH\x00R\x03acl\x12\x18\n" +
+	"\x06no_acl\x18\xab\x06 \x01(\bH\x00R\x05noAcl\x12=\n" +
 	"\n" +
 	"encryption\x18\x0f \x01(\v2\x1b.ozone.om.DefaultEncryptionH\x00R\n" +
 	"encryption\x126\n" +
@@ -19272,7 +20414,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xe8\b\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xa2\t\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -19320,7 +20462,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10relabelled_index\x18( \x01(\x04R\x0frelabelledIndex\x12\x16\n" +
 	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
 	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\x12\x19\n" +
-	"\badded_by\x18  \x01(\tR\aaddedBy\"P\n" +
+	"\badded_by\x18  \x01(\tR\aaddedBy\x128\n" +
+	"\flock_changes\x18\xaa\x06 \x03(\v2\x14.ozone.om.LockChangeR\vlockChanges\"P\n" +
 	"\aAppends\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\rR\x05parts\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1b\n" +
@@ -20301,7 +21444,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
 	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\x12$\n" +
-	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\xdb\x02\n" +
+	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\x99\x03\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -20315,7 +21458,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06shared\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\x06shared\x123\n" +
 	"\n" +
 	"relabelled\x18\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
-	"relabelled\"7\n" +
+	"relabelled\x12\x1a\n" +
+	"\bat_index\x18\xaa\x06 \x01(\x04R\aatIndex\x12 \n" +
+	"\vuntil_index\x18\xab\x06 \x01(\x04R\n" +
+	"untilIndex\"7\n" +
 	"\tKeySample\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\tR\x05first\"\x98\x02\n" +
@@ -20328,7 +21474,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
 	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
-	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\xc9\x02\n" +
+	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\xed\x02\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -20343,7 +21489,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\xd7\x03 \x01(\x04R\tdeletedId\x12\x1d\n" +
 	"\n" +
 	"copy_order\x18\a \x01(\fR\tcopyOrder\x12!\n" +
-	"\fonly_content\x18\b \x01(\bR\vonlyContent\"\xb3\x01\n" +
+	"\fonly_content\x18\b \x01(\bR\vonlyContent\x12\"\n" +
+	"\fmoment_index\x18\xaa\x06 \x01(\x04R\vmomentIndex\"\xb3\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12*\n" +
@@ -20471,9 +21618,89 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04from\x18\xd5\x02 \x01(\fR\x04from\x12\x1f\n" +
 	"\vmax_life_ns\x18\xa4\x03 \x01(\x03R\tmaxLifeNs\x12 \n" +
 	"\vkeep_undone\x18\x88\x04 \x01(\bR\n" +
-	"keepUndone\",\n" +
+	"keepUndone\"U\n" +
 	"\rExpireMoments\x12\x1b\n" +
-	"\tbefore_ns\x18\x01 \x01(\x03R\bbeforeNs\"G\n" +
+	"\tbefore_ns\x18\x01 \x01(\x03R\bbeforeNs\x12'\n" +
+	"\x0fsetting_changes\x18\x02 \x03(\fR\x0esettingChanges\"p\n" +
+	"\x06Author\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
+	"\n" +
+	"access_key\x18\x02 \x01(\tR\taccessKey\x12\x17\n" +
+	"\atime_ns\x18\x03 \x01(\x03R\x06timeNs\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xe2\x01\n" +
+	"\aSetting\x121\n" +
+	"\bproperty\x18\x01 \x01(\v2\x13.ozone.om.SetBucketH\x00R\bproperty\x12*\n" +
+	"\x05quota\x18\x02 \x01(\v2\x12.ozone.om.SetQuotaH\x00R\x05quota\x125\n" +
+	"\x05rules\x18\x03 \x01(\v2\x1d.ozone.om.ChangeTargets.RulesH\x00R\x05rules\x128\n" +
+	"\atargets\x18\x04 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargetsB\a\n" +
+	"\x05value\"u\n" +
+	"\rSettingChange\x12 \n" +
+	"\x02by\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x02by\x12)\n" +
+	"\x06before\x18\x02 \x01(\v2\x11.ozone.om.SettingR\x06before\x12\x17\n" +
+	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\"\xb6\x01\n" +
+	"\fUndoSettings\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1c\n" +
+	"\x02at\x18\x02 \x01(\v2\f.ozone.om.AtR\x02at\x12\"\n" +
+	"\x05until\x18\x03 \x01(\v2\f.ozone.om.AtR\x05until\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\x14\n" +
+	"\x05exact\x18\x05 \x01(\bR\x05exact\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"\xf6\x03\n" +
+	"\fSettingsUndo\x121\n" +
+	"\x05steps\x18\x01 \x03(\v2\x1b.ozone.om.SettingsUndo.StepR\x05steps\x121\n" +
+	"\x05users\x18\x02 \x03(\v2\x1b.ozone.om.SettingsUndo.UserR\x05users\x12\x18\n" +
+	"\alockers\x18\x03 \x03(\tR\alockers\x12\x19\n" +
+	"\bat_index\x18\x04 \x01(\x04R\aatIndex\x12!\n" +
+	"\fbefore_index\x18\x05 \x01(\x04R\vbeforeIndex\x12\x1f\n" +
+	"\vafter_index\x18\x06 \x01(\x04R\n" +
+	"afterIndex\x12\"\n" +
+	"\rknown_from_ns\x18\a \x01(\x03R\vknownFromNs\x1a\x96\x01\n" +
+	"\x04Step\x12\x18\n" +
+	"\asetting\x18\x01 \x01(\tR\asetting\x12\x14\n" +
+	"\x05users\x18\x02 \x03(\tR\x05users\x12\x1d\n" +
+	"\n" +
+	"changed_ns\x18\x03 \x01(\x03R\tchangedNs\x12\x14\n" +
+	"\x05stays\x18\x04 \x01(\tR\x05stays\x12)\n" +
+	"\x05error\x18\x05 \x01(\v2\x13.ozone.common.ErrorR\x05error\x1aJ\n" +
+	"\x04User\x12&\n" +
+	"\x05first\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x05first\x12\x1a\n" +
+	"\bsettings\x18\x02 \x03(\tR\bsettings\"\xb3\x01\n" +
+	"\n" +
+	"LockChange\x12 \n" +
+	"\x02by\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x02by\x12\"\n" +
+	"\n" +
+	"legal_hold\x18\x02 \x01(\bH\x00R\tlegalHold\x88\x01\x01\x121\n" +
+	"\tretention\x18\x03 \x01(\v2\x13.ozone.om.RetentionR\tretention\x12\x1d\n" +
+	"\n" +
+	"default_at\x18\x04 \x01(\fR\tdefaultAtB\r\n" +
+	"\v_legal_hold\"\xb4\x01\n" +
+	"\fReleaseLocks\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1f\n" +
+	"\vafter_index\x18\x03 \x01(\x04R\n" +
+	"afterIndex\x12\x19\n" +
+	"\bsince_ns\x18\x04 \x01(\x03R\asinceNs\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x12\n" +
+	"\x04from\x18\x06 \x01(\fR\x04from\"\xf1\x01\n" +
+	"\rReleasedLocks\x125\n" +
+	"\x06counts\x18\x01 \x03(\v2\x1d.ozone.om.ReleasedLocks.CountR\x06counts\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\fR\x04next\x12'\n" +
+	"\x0fdefault_remains\x18\x03 \x01(\bR\x0edefaultRemains\x1al\n" +
+	"\x05Count\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
+	"\n" +
+	"access_key\x18\x02 \x01(\tR\taccessKey\x12\x1a\n" +
+	"\bversions\x18\x03 \x01(\x04R\bversions\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\"\xab\x02\n" +
+	"\fReplaceLocks\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
+	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12:\n" +
+	"\bversions\x18\x03 \x03(\v2\x1e.ozone.om.ReplaceLocks.VersionR\bversions\x1a\x90\x01\n" +
+	"\aVersion\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x02 \x01(\tR\tversionId\x12*\n" +
+	"\x05found\x18\x03 \x03(\v2\x14.ozone.om.LockChangeR\x05found\x12(\n" +
+	"\x04left\x18\x04 \x03(\v2\x14.ozone.om.LockChangeR\x04left\"G\n" +
 	"\bCopyFork\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x99\x01\n" +
@@ -20560,7 +21787,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 225)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -20759,51 +21986,64 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ConfigureHistory)(nil),          // 194: ozone.om.ConfigureHistory
 	(*ExpireHistory)(nil),             // 195: ozone.om.ExpireHistory
 	(*ExpireMoments)(nil),             // 196: ozone.om.ExpireMoments
-	(*CopyFork)(nil),                  // 197: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 198: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 199: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 200: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 201: ozone.om.BeforeAppend
-	nil,                               // 202: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 203: ozone.om.ChangeTargets.Rules
-	nil,                               // 204: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 205: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 206: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 207: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 208: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 209: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 210: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 211: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 212: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 213: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 214: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 215: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 216: ozone.om.EncodingReport.BySchemeEntry
-	(*ListUnsent)(nil),                // 217: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 218: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 219: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 220: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 221: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 222: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 223: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 224: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 225: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 226: ozone.common.Error
-	(*BackupState)(nil),               // 227: ozone.om.BackupState
-	(*JobLease)(nil),                  // 228: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 229: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 230: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 231: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 232: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 233: ozone.common.Block
-	(*commonpb.Node)(nil),             // 234: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 235: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 236: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 237: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 238: ozone.om.JobStatus
-	(*Finding)(nil),                   // 239: ozone.om.Finding
-	(*ReplicationRule)(nil),           // 240: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 241: google.protobuf.FieldOptions
+	(*Author)(nil),                    // 197: ozone.om.Author
+	(*Setting)(nil),                   // 198: ozone.om.Setting
+	(*SettingChange)(nil),             // 199: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 200: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 201: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 202: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 203: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 204: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 205: ozone.om.ReplaceLocks
+	(*CopyFork)(nil),                  // 206: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 207: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 208: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 209: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 210: ozone.om.BeforeAppend
+	nil,                               // 211: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 212: ozone.om.ChangeTargets.Rules
+	nil,                               // 213: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 214: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 215: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 216: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 217: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 218: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 219: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 220: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 221: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 222: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 223: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 224: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 225: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 226: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 227: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 228: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 229: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 230: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 231: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 232: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 233: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 234: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 235: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 236: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 237: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 238: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 239: ozone.common.Error
+	(*BackupState)(nil),               // 240: ozone.om.BackupState
+	(*JobLease)(nil),                  // 241: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 242: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 243: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 244: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 245: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 246: ozone.common.Block
+	(*commonpb.Node)(nil),             // 247: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 248: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 249: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 250: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 251: ozone.om.JobStatus
+	(*Finding)(nil),                   // 252: ozone.om.Finding
+	(*ReplicationRule)(nil),           // 253: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 254: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -20818,8 +22058,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	217, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	218, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	230, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	231, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	52,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
@@ -20882,17 +22122,17 @@ var file_ompb_om_proto_depIdxs = []int32{
 	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	219, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	232, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	110, // 77: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	124, // 78: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	145, // 79: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	122, // 80: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	220, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	221, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	222, // 83: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	223, // 84: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	224, // 85: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	225, // 86: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	233, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	234, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	235, // 83: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	236, // 84: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	237, // 85: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	238, // 86: ozone.om.Request.mend:type_name -> ozone.om.Mend
 	169, // 87: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
 	166, // 88: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
 	174, // 89: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
@@ -20906,294 +22146,321 @@ var file_ompb_om_proto_depIdxs = []int32{
 	184, // 97: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
 	188, // 98: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
 	191, // 99: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	194, // 100: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	195, // 101: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	196, // 102: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	197, // 103: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 104: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	226, // 105: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 106: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 107: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 108: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 109: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 110: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	53,  // 111: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	58,  // 112: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	55,  // 113: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 114: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	66,  // 115: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	69,  // 116: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	71,  // 117: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	75,  // 118: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	77,  // 119: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	106, // 120: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	102, // 121: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 122: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	146, // 123: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	151, // 124: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 125: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	82,  // 126: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	87,  // 127: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	92,  // 128: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	115, // 129: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 130: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	227, // 131: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	162, // 132: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	96,  // 133: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	157, // 134: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 135: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	108, // 136: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	228, // 137: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	229, // 138: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	230, // 139: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 140: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	170, // 141: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	167, // 142: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	175, // 143: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	177, // 144: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	186, // 145: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	185, // 146: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	189, // 147: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	231, // 148: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 149: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 150: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 151: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 152: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 153: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 154: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 155: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 156: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 157: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 158: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	202, // 159: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 160: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	165, // 161: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	193, // 162: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 163: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 164: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 165: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 166: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 167: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 168: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 169: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 170: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 171: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 172: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 173: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	187, // 174: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 175: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	232, // 176: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	203, // 177: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 178: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	204, // 179: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 180: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 181: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	205, // 182: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 183: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 184: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	206, // 185: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	207, // 186: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	208, // 187: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 188: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	201, // 189: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 190: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 191: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	233, // 192: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 193: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 194: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 195: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 196: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 197: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	14,  // 198: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 199: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 200: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	233, // 201: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 202: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 203: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 204: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 205: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 206: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	164, // 207: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 208: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 209: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	209, // 210: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	234, // 211: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	235, // 212: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 213: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 214: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 215: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 216: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 217: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 218: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 219: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 220: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 221: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	226, // 222: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 223: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 224: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 225: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 226: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 227: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 228: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 229: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 230: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 231: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	164, // 232: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 233: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 234: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 235: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 236: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	210, // 237: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 238: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 239: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 240: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 241: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 242: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 243: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 244: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 245: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 246: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 247: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 248: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 249: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 250: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 251: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 252: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	14,  // 253: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 254: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 255: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	233, // 256: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 257: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	233, // 258: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 259: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 260: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 261: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 262: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 263: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 264: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 265: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 266: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 267: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 268: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 269: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	78,  // 270: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	236, // 271: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	234, // 272: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	235, // 273: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	236, // 274: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	236, // 275: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	233, // 276: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	237, // 277: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 278: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	235, // 279: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	237, // 280: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 281: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 282: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	234, // 283: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 284: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	211, // 285: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 286: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	212, // 287: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	213, // 288: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	214, // 289: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 290: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 291: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 292: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 293: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 294: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 295: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 296: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	215, // 297: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	216, // 298: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 299: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	236, // 300: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 301: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 302: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 303: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	234, // 304: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 305: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 306: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	112, // 307: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 308: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 309: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	238, // 310: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 311: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 312: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 313: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 314: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 315: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	239, // 316: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	3,   // 317: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 318: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	235, // 319: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	237, // 320: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	234, // 321: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	235, // 322: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 323: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	236, // 324: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 325: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 326: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 327: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 328: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 329: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 330: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 331: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 332: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 333: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 334: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 335: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 336: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 337: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 338: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 339: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 340: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 341: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 342: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 343: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 344: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	171, // 345: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	171, // 346: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	171, // 347: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	173, // 348: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 349: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	226, // 350: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 351: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 352: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	226, // 353: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 354: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 355: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 356: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 357: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 358: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 359: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 360: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 361: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 362: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 363: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 364: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 365: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 366: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 367: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 368: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 369: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 370: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 371: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 372: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	14,  // 373: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 374: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 375: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	240, // 376: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 377: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 378: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 379: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	241, // 380: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	241, // 381: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 382: ozone.om.operation:type_name -> ozone.om.Operation
-	383, // [383:383] is the sub-list for method output_type
-	383, // [383:383] is the sub-list for method input_type
-	382, // [382:383] is the sub-list for extension type_name
-	380, // [380:382] is the sub-list for extension extendee
-	0,   // [0:380] is the sub-list for field type_name
+	200, // 100: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	203, // 101: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	205, // 102: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	194, // 103: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	195, // 104: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	196, // 105: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	206, // 106: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 107: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	239, // 108: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 109: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 110: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 111: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 112: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 113: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	53,  // 114: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	58,  // 115: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	55,  // 116: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 117: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	66,  // 118: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	69,  // 119: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	71,  // 120: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	75,  // 121: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	77,  // 122: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	106, // 123: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	102, // 124: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 125: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	146, // 126: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	151, // 127: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 128: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	82,  // 129: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	87,  // 130: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	92,  // 131: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	115, // 132: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 133: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	240, // 134: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	162, // 135: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	96,  // 136: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	157, // 137: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 138: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	108, // 139: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	241, // 140: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	242, // 141: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	243, // 142: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 143: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	170, // 144: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	167, // 145: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	175, // 146: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	177, // 147: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	186, // 148: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	185, // 149: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	189, // 150: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	201, // 151: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	204, // 152: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	244, // 153: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 154: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 155: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 156: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 157: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 158: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 159: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 160: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 161: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 162: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 163: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	211, // 164: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 165: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	165, // 166: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	193, // 167: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 168: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 169: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 170: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 171: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 172: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 173: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 174: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 175: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 176: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 177: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 178: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	187, // 179: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 180: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	245, // 181: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	212, // 182: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 183: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	213, // 184: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 185: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 186: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	214, // 187: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 188: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 189: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	215, // 190: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	216, // 191: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	217, // 192: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 193: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	210, // 194: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 195: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 196: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	246, // 197: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 198: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 199: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 200: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 201: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 202: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	202, // 203: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 204: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 205: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 206: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	246, // 207: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 208: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 209: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 210: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 211: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 212: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	164, // 213: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 214: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 215: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	218, // 216: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	247, // 217: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	248, // 218: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 219: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 220: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 221: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 222: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 223: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 224: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 225: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 226: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 227: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	239, // 228: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 229: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 230: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 231: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 232: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 233: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 234: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 235: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 236: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 237: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	164, // 238: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 239: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 240: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 241: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 242: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	219, // 243: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 244: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 245: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 246: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 247: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 248: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 249: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 250: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 251: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 252: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 253: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 254: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 255: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 256: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 257: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 258: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	14,  // 259: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 260: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 261: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	246, // 262: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 263: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	246, // 264: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 265: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 266: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 267: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 268: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 269: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 270: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 271: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 272: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 273: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 274: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 275: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	78,  // 276: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	249, // 277: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	247, // 278: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	248, // 279: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	249, // 280: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	249, // 281: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	246, // 282: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	250, // 283: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 284: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	248, // 285: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	250, // 286: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 287: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 288: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	247, // 289: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 290: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	220, // 291: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 292: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	221, // 293: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	222, // 294: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	223, // 295: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 296: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 297: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 298: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 299: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 300: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 301: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 302: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	224, // 303: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	225, // 304: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 305: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	249, // 306: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 307: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 308: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 309: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	247, // 310: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 311: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 312: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	112, // 313: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 314: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 315: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	251, // 316: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 317: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 318: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 319: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 320: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 321: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	252, // 322: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	3,   // 323: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 324: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	248, // 325: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	250, // 326: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	247, // 327: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	248, // 328: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	140, // 329: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	249, // 330: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	141, // 331: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	146, // 332: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 333: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	154, // 334: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	153, // 335: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	153, // 336: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	159, // 337: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 338: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 339: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	160, // 340: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	187, // 341: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 342: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	167, // 343: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	168, // 344: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 345: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	164, // 346: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	164, // 347: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	172, // 348: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	171, // 349: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	171, // 350: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	171, // 351: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	171, // 352: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	171, // 353: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	173, // 354: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 355: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	239, // 356: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 357: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	173, // 358: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	239, // 359: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 360: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 361: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	164, // 362: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 363: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 364: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 365: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 366: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	186, // 367: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 368: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	164, // 369: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	164, // 370: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	190, // 371: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 372: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 373: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 374: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	164, // 375: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 376: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	192, // 377: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	192, // 378: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 379: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 380: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	212, // 381: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	242, // 382: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	197, // 383: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	198, // 384: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 385: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	164, // 386: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	164, // 387: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	226, // 388: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	227, // 389: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	197, // 390: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 391: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 392: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	228, // 393: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 394: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	229, // 395: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 396: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	187, // 397: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 398: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	253, // 399: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 400: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 401: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 402: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	239, // 403: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	197, // 404: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	202, // 405: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	202, // 406: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	254, // 407: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	254, // 408: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 409: ozone.om.operation:type_name -> ozone.om.Operation
+	410, // [410:410] is the sub-list for method output_type
+	410, // [410:410] is the sub-list for method input_type
+	409, // [409:410] is the sub-list for extension type_name
+	407, // [407:409] is the sub-list for extension extendee
+	0,   // [0:407] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -21306,6 +22573,9 @@ func file_ompb_om_proto_init() {
 		(*Request_ListSnapshots)(nil),
 		(*Request_DiffKeys)(nil),
 		(*Request_ForkBucket)(nil),
+		(*Request_UndoSettings)(nil),
+		(*Request_ReleaseLocks)(nil),
+		(*Request_ReplaceLocks)(nil),
 		(*Request_ConfigureHistory)(nil),
 		(*Request_ExpireHistory)(nil),
 		(*Request_ExpireMoments)(nil),
@@ -21354,6 +22624,8 @@ func file_ompb_om_proto_init() {
 		(*Response_Snapshot)(nil),
 		(*Response_Snapshots)(nil),
 		(*Response_Diff)(nil),
+		(*Response_SettingsUndo)(nil),
+		(*Response_ReleasedLocks)(nil),
 		(*Response_Check)(nil),
 	}
 	file_ompb_om_proto_msgTypes[16].OneofWrappers = []any{
@@ -21365,10 +22637,12 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[24].OneofWrappers = []any{
 		(*SetBucket_Versioning)(nil),
 		(*SetBucket_ObjectLock)(nil),
+		(*SetBucket_NoObjectLock)(nil),
 		(*SetBucket_ObjectOwnership)(nil),
 		(*SetBucket_PublicAccessBlock)(nil),
 		(*SetBucket_NoPublicAccessBlock)(nil),
 		(*SetBucket_Acl)(nil),
+		(*SetBucket_NoAcl)(nil),
 		(*SetBucket_Encryption)(nil),
 		(*SetBucket_Document)(nil),
 		(*SetBucket_Owner)(nil),
@@ -21400,14 +22674,21 @@ func file_ompb_om_proto_init() {
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[194].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[193].OneofWrappers = []any{
+		(*Setting_Property)(nil),
+		(*Setting_Quota)(nil),
+		(*Setting_Rules)(nil),
+		(*Setting_Targets)(nil),
+	}
+	file_ompb_om_proto_msgTypes[197].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[203].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   212,
+			NumMessages:   225,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

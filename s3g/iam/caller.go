@@ -31,6 +31,7 @@ type Caller struct {
 
 	accessKey AccessKeyDetails // of the access key that signed the request, or began the session
 	actor     string           // of a session; see Actor
+	firstKey  string           // of a session; see PermanentKey
 }
 
 func (c *Caller) isRoot() bool { return c.Principal != nil && c.Principal.Root }
@@ -196,6 +197,15 @@ func (c *Caller) Actor() string {
 	return c.String()
 }
 
+// PermanentKey returns the access key with which the caller has signed or, for a session, the one that began it or its
+// chain of roles. It is "" for a web identity.
+func (c *Caller) PermanentKey(signedWith string) string {
+	if c.Temporary {
+		return c.firstKey
+	}
+	return signedWith
+}
+
 // caller returns the caller for a user or a role. It is built once for each state.
 func (s *State) caller(i *Identity) *Caller {
 	name := string(i.Kind) + "/" + i.Name
@@ -258,7 +268,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	c, p := *base, *base.principal()
 	c.Principal, c.Temporary, c.WebIdentity = &p, true, t.WebIdentity
-	c.actor = cmp.Or(t.WebIdentity, base.String())
+	c.actor, c.firstKey = cmp.Or(t.WebIdentity, base.String()), t.FirstKey
 	c.ConditionKeys = base.copyKeys()
 	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
 	c.ConditionKeys["aws:multifactorauthpresent"] = []string{strconv.FormatBool(false)}

@@ -42,6 +42,7 @@ type token struct {
 	Tags       []Tag    `json:",omitempty"`
 	Provider   string   `json:",omitempty"` // ARN of the identity provider
 
+	FirstKey    string `json:",omitempty"` // see Caller.PermanentKey
 	WebIdentity string `json:",omitempty"` // as in Caller
 	Issued      int64  // seconds since 1970
 	Expires     int64

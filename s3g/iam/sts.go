@@ -104,6 +104,9 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 		expires = t.KeyExpires
 	}
 	t.Key, t.Issued, t.Expires = newID("ASIA", keyLength), c.now().Unix(), expires.Unix()
+	if c.Caller.WebIdentity == "" {
+		t.FirstKey = c.Caller.PermanentKey(c.AccessKey)
+	}
 	c.Name("AccessKeyId", t.Key)
 	sealed, secret, err := c.sealer.seal(t)
 	if err != nil {

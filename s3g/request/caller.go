@@ -26,6 +26,9 @@ func (r *Request) WithCaller() {
 	if r.Client.Addr.IsValid() {
 		origin.Address = r.Client.Addr.String()
 	}
+	if r.Caller != nil {
+		origin.AccessKey = r.Caller.PermanentKey(r.Auth.AccessKey)
+	}
 	if name == identity.Account && r.Caller != nil {
 		origin.Actor = r.Caller.Actor()
 	}

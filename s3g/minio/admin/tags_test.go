@@ -91,6 +91,15 @@ func mayAllowLess(condition string, p probe) bool {
 	return ignoresHeader || (otherTags && strings.Contains(condition, "ExistingObjectTag"))
 }
 
+// copiesUnreadable reports whether a probe copies an object whose GET MinIO refuses, according to its answers.
+func copiesUnreadable(p probe, answers string) bool {
+	source := slices.Index(p.header, "X-Amz-Copy-Source")
+	get := slices.IndexFunc(tagProbes(), func(other probe) bool {
+		return source >= 0 && other.request == "GET "+p.header[source+1] && len(other.header) == 0
+	})
+	return get >= 0 && answers[get] == '0'
+}
+
 // No condition on tags allows what a real MinIO has refused. If one is installed, it confirms its answers.
 func TestTagsAsOnMinIO(t *testing.T) {
 	t.Run("MinIO", func(t *testing.T) {
@@ -113,7 +122,7 @@ func TestTagsAsOnMinIO(t *testing.T) {
 			t.Fatalf("the conditions or the probes have changed: run this test with -record (%v)", err)
 		}
 		for i, p := range probes {
-			if here[i] > there[i] || (here[i] < there[i] && !mayAllowLess(condition, p)) {
+			if here[i] > there[i] || (here[i] < there[i] && !mayAllowLess(condition, p) && !copiesUnreadable(p, there)) {
 				t.Errorf("%s: %s %q is allowed here: %c, on MinIO: %c", condition, p.request, p.header, here[i], there[i])
 			}
 		}

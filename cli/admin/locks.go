@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func newLocksCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("locks", "Release what a stolen access key has locked",
+		`Show and release the retentions and legal holds of the last day.
+
+  ozone admin locks list
+  ozone admin locks release app`,
+		newLocksListCommand(s), newLocksReleaseCommand(s))
+}
+
+func newLocksListCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "Show who has changed locks during the last day",
+		Long: `Show for each bucket which access keys have changed the locks of versions during the last day.
+
+  ozone admin locks list`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			versions, err := releaseEverywhere(ctx, s.Out, c, client.ReleaseOptions{})
+			if err != nil || versions > 0 {
+				return err
+			}
+			return s.Printf("No locks were changed during the last day.\n")
+		}),
+	}
+}
+
+func newLocksReleaseCommand(s *cli.Session) *cobra.Command {
+	var yes, dryRun bool
+	var last time.Duration
+	cmd := &cobra.Command{
+		Use:   "release <access-key>",
+		Short: "Take back what an access key has locked during the last day",
+		Long: `Take back what an access key and its sessions have done to retentions and legal holds during the
+last day, in all buckets, and also in COMPLIANCE mode. The name of a user stands for all its keys.
+Older locks and those of other keys stay. Nothing is deleted. Disable the key first.
+
+  ozone admin locks release app --dry-run
+  ozone admin locks release app --last 2h`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
+			o := client.ReleaseOptions{Names: args, DryRun: dryRun || !yes}
+			if last < 0 || last > 24*time.Hour {
+				return cli.Usagef("--last must be between 0 and 24h")
+			} else if last > 0 {
+				o.Since = time.Now().Add(-last)
+			}
+			versions, err := releaseEverywhere(ctx, s.Out, c, o)
+			switch {
+			case err != nil:
+				return err
+			case versions == 0:
+				return s.Printf("Nothing to release. \"ozone admin locks list\" shows who has changed locks.\n")
+			case dryRun:
+				return s.Printf("These versions would be released.\n")
+			case !yes && !cli.AskYes(s):
+				return ozerr.New(ozerr.Canceled, "nothing was released: answer 'yes', or use -y")
+			case !yes:
+				o.DryRun = false
+				_, err = releaseEverywhere(ctx, io.Discard, c, o)
+			}
+			return s.Done(err, "These versions are released.\n")
+		}),
+	}
+	f := cmd.Flags()
+	f.DurationVar(&last, "last", 0, "only the changes of this `period`, such as 2h (default: a day)")
+	f.BoolVar(&dryRun, "dry-run", false, "count the versions, and change nothing")
+	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+// releaseEverywhere releases locks in all buckets, prints the counts, and returns their sum.
+func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
+	o client.ReleaseOptions) (versions uint64, err error) {
+	buckets, err := bucketsWithObjectLock(ctx, c)
+	for _, ref := range buckets {
+		done, failed := c.ReleaseLocks(ctx, ref, o)
+		err = cmp.Or(err, failed)
+		for _, n := range done.Counts {
+			fmt.Fprintf(out, "%s: %s (%s)", ref.Bucket, english.Plural(int(n.Versions), "version", ""),
+				humanize.IBytes(n.Bytes))
+			if n.User != "" {
+				fmt.Fprintf(out, " by %s, access key %s", cli.OneLine(n.User), cli.OneLine(cmp.Or(n.AccessKey, "-")))
+			}
+			fmt.Fprintln(out)
+			versions += n.Versions
+		}
+		if done.DefaultRemains {
+			fmt.Fprintf(out, "%s: the default retention of this key still locks new versions; "+
+				"take it back with \"ozone undo\", and release again\n", ref.Bucket)
+		}
+	}
+	return versions, err
+}
+
+// bucketsWithObjectLock returns these buckets among those of S3. No access key reaches the others.
+func bucketsWithObjectLock(ctx context.Context, c cli.Cluster) (found []client.BucketRef, err error) {
+	for o, more := (client.ListBucketsOptions{Limit: cli.ListPage}), true; more; {
+		var page []client.Bucket
+		if page, more, err = c.ListBuckets(ctx, o); err != nil {
+			return nil, err
+		}
+		for _, b := range page {
+			if o.After = b.Name; b.ObjectLock != nil {
+				found = append(found, client.S3Bucket(b.Name))
+			}
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// UndoSettings gives the settings of a bucket the values that they had at a moment. Of the options, it uses At, Until,
+// By and Exact. Without At, it only lists who has changed settings. No policy applies, so it is not for gateways.
+func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
+	dryRun bool) (*ompb.SettingsUndo, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{
+		Ref: bucketRefTo(ref), At: momentTo(o.At), Until: momentTo(o.Until), By: o.By, Exact: o.Exact, DryRun: dryRun,
+	}))
+	return resp.GetSettingsUndo(), err
+}
+
+// ReleaseOptions select changes of locks among those of the last day.
+type ReleaseOptions struct {
+	Names      []string // of access keys or users; none: only count the versions, by access key
+	Since      time.Time
+	AfterIndex uint64
+	DryRun     bool
+}
+
+// ReleaseLocks takes back changes of the retentions and legal holds in a bucket, also in COMPLIANCE mode. It is not for
+// gateways. After an error, the result counts what was done before, and the call can be repeated.
+func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptions) (*ompb.ReleasedLocks, error) {
+	sum := &ompb.ReleasedLocks{}
+	for more := true; more; more = len(sum.Next) > 0 {
+		resp, err := c.submit(ctx, ompb.New(&ompb.ReleaseLocks{
+			Ref: bucketRefTo(ref), Names: o.Names, SinceNs: toNS(o.Since), AfterIndex: o.AfterIndex, DryRun: o.DryRun,
+			From: sum.Next,
+		}))
+		if err != nil {
+			return sum, err
+		}
+		page := resp.GetReleasedLocks()
+		for _, count := range page.GetCounts() {
+			sum.Add(count)
+		}
+		sum.Next, sum.DefaultRemains = page.GetNext(), page.GetDefaultRemains()
+	}
+	return sum, nil
+}

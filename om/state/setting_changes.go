@@ -1,0 +1,59 @@
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Setting returns the present value of one of ompb.SettingNames.
+func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
+	switch c := (&call{tx: tx}); name {
+	case ompb.SettingQuota:
+		return c.usage(bucketUsage(b)).QuotaSetting()
+	case ompb.SettingTargets:
+		return c.targets(b.Id).TargetsSetting()
+	case ompb.SettingRules:
+		document := table.Documents.Get(tx, table.DocumentKey(b.Id, replicationDocument))
+		return c.targets(b.Id).RulesSetting(document.GetContent())
+	}
+	property := b.Property(name, table.Documents.Get(tx, table.DocumentKey(b.Id, name)))
+	return &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
+}
+
+// watchSettings returns a function that adds to the history those of the settings that have changed meanwhile.
+func (c *call) watchSettings(b *ompb.BucketInfo, names ...string) (record func()) {
+	var before []*ompb.Setting
+	for _, name := range names {
+		before = append(before, Setting(c.tx, b, name))
+	}
+	return func() {
+		for i, name := range names {
+			if !proto.Equal(before[i], Setting(c.tx, b, name)) {
+				change := &ompb.SettingChange{By: c.newAuthor(), Before: before[i], ByUndo: c.req.UndoesSetting}
+				table.SettingChanges.Put(c.tx, append(table.VersionsKey(b.Id, name), change.By.Position...), change)
+			}
+		}
+	}
+}
+
+func (c *call) newAuthor() *ompb.Author {
+	at := table.PositionKey(c.index, c.tx.Ordinal(c.index))
+	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, TimeNs: c.earliest(), Position: at}
+}
+
+// withoutLaterDefault returns b without its default retention if the bucket had another one at a raft index.
+func (c *call) withoutLaterDefault(b *ompb.BucketInfo, index uint64) *ompb.BucketInfo {
+	if index == 0 || b.ObjectLock.GetMode() == "" {
+		return b
+	}
+	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(b.Id, ompb.SettingObjectLock))
+	defer it.Close()
+	if it.Seek(table.PastKey(b.Id, ompb.SettingObjectLock, index+1, 0)) &&
+		!proto.Equal(table.SettingChanges.Decode(it).Before.GetProperty().GetObjectLock(), b.ObjectLock) {
+		b = proto.CloneOf(b)
+		b.ObjectLock = &ompb.ObjectLock{}
+	}
+	return b
+}

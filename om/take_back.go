@@ -1,0 +1,37 @@
+package om
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/takeback"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// takeBack answers UndoSettings and ReleaseLocks.
+func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	if err := s.node.ReadIndex(ctx); err != nil {
+		return nil, err
+	}
+	service := &takeback.Service{
+		MayRelease: s.cfg.ReleaseLocks, Log: s.log, Now: s.member.Clocks.Now, View: s.node.View, Write: s.write,
+	}
+	if req.GetUndoSettings() != nil {
+		undone, err := service.UndoSettings(ctx, req)
+		return &ompb.Response{Result: &ompb.Response_SettingsUndo{SettingsUndo: undone}}, err
+	}
+	released, err := service.ReleaseLocks(ctx, req)
+	return &ompb.Response{Result: &ompb.Response_ReleasedLocks{ReleasedLocks: released}}, err
+}
+
+// chargeSettings returns an error if the user of a request floods the history of settings. An undo is free.
+func (s *Server) chargeSettings(req *ompb.Request) error {
+	if req.UndoesSetting || (req.GetSetBucket() == nil && req.GetChangeTargets() == nil && req.GetSetQuota() == nil) {
+		return nil
+	}
+	if _, leads := s.node.Leading(); !leads {
+		return nil // the log returns NotLeader with the leader's address
+	}
+	_, _, low := s.space.figures()
+	return s.settings.Charge(req, time.Now(), low)
+}

@@ -1,0 +1,219 @@
+package takeback
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	maxUsers     = 100 // in a response
+	usersOfAStep = 5
+)
+
+// settingsPlan is what an undo does to the settings of a bucket.
+type settingsPlan struct {
+	*ompb.SettingsUndo
+	request *ompb.UndoSettings
+	bucket  *ompb.BucketInfo
+	until   uint64
+	steps   []step
+}
+
+// step gives one setting an earlier value.
+type step struct {
+	*ompb.SettingsUndo_Step
+	from, to *ompb.Setting
+}
+
+func (s step) suspendsVersioning() bool { return s.to.GetProperty().GetVersioning() == "Suspended" }
+
+// UndoSettings answers that request. If one setting cannot be undone, its step has the error, and the others follow.
+func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
+	r := req.GetUndoSettings()
+	p := &settingsPlan{SettingsUndo: &ompb.SettingsUndo{}, request: r}
+	if r.At == nil {
+		return p.SettingsUndo, s.inBucket(r.Ref, p.addUsers)
+	}
+	if err := s.inBucket(r.Ref, p.addSteps); err != nil {
+		return nil, err
+	}
+	for _, step := range p.steps {
+		if p.Steps = append(p.Steps, step.SettingsUndo_Step); step.Stays == "" && !r.DryRun {
+			err := s.carryOut(ctx, req, step)
+			s.audit(req, "UndoSettings", r.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
+			step.Error = ozerr.ToProto(err)
+		}
+	}
+	return p.SettingsUndo, s.View(func(tx *table.Txn) error {
+		p.AfterIndex = tx.Index()
+		return nil
+	})
+}
+
+// addUsers lists who has changed which settings, the earliest first.
+func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
+	users := map[string]*ompb.SettingsUndo_User{}
+	for _, name := range ompb.SettingNames() {
+		for _, change := range changesOf(tx, b.Id, name, 0) {
+			if change.ByUndo {
+				continue
+			}
+			change.By.User = userOf(change.By)
+			u := cmp.Or(users[change.By.User], &ompb.SettingsUndo_User{First: change.By})
+			if change.By.Index() < u.First.Index() {
+				u.First = change.By
+			}
+			users[change.By.User], u.Settings = u, slices.Compact(append(u.Settings, name))
+		}
+	}
+	p.Users = slices.SortedFunc(maps.Values(users), func(a, b *ompb.SettingsUndo_User) int {
+		return bytes.Compare(a.First.Position, b.First.Position)
+	})
+	p.Users = p.Users[:min(len(p.Users), maxUsers)]
+	return nil
+}
+
+// addSteps plans the undo. It accepts the same moments as the undo of the objects.
+func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
+	r := p.request
+	resp := state.Read(tx, ompb.New(&ompb.PlanUndo{
+		Ref: r.Ref, At: r.At, Until: r.Until, Exact: r.Exact, AcceptIncomplete: true, Limit: 1,
+	}))
+	if resp.Error != nil {
+		return ozerr.FromProto(resp.Error)
+	}
+	p.bucket, p.BeforeIndex = b, tx.Index()
+	p.AtIndex, p.until = resp.GetUndoPlan().AtIndex, resp.GetUndoPlan().UntilIndex
+	if oldest := table.ClusterHistory.Get(tx, nil).GetOldestNs(); oldest > b.CreatedNs &&
+		(p.AtIndex < state.IndexAt(tx, oldest) || cmp.Or(r.At.GetTimeNs(), oldest) < oldest) {
+		p.KnownFromNs = oldest
+	}
+	var last []step // object lock and rules of replication prevent the suspension of versioning
+	for _, name := range ompb.SettingNames() {
+		switch s := p.stepFor(tx, name); {
+		case s.to == nil || proto.Equal(s.from, s.to):
+		case s.suspendsVersioning():
+			last = append(last, s)
+		default:
+			p.steps = append(p.steps, s)
+		}
+	}
+	p.steps = append(p.steps, last...)
+	return nil
+}
+
+// stepFor returns the step that gives a setting its value before the first selected change. If no change is selected,
+// the step only names those of others. Without any change, it has no value.
+func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
+	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
+	found, shared := false, false
+	for _, change := range changesOf(tx, p.bucket.Id, name, p.AtIndex) {
+		user := userOf(change.By)
+		ofUser := cmp.Or(p.request.By, user) == user
+		selected := ofUser && change.By.Index() <= p.until
+		if s.to == nil || (selected && !found) {
+			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.TimeNs, nil, selected
+		}
+		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !ofUser && !change.ByUndo)
+		if selected && name == ompb.SettingObjectLock && !change.ByUndo {
+			p.Lockers = addName(p.Lockers, cmp.Or(change.By.AccessKey, user), maxUsers)
+		}
+	}
+	switch at, unlocks := p.request.At.GetTimeNs(), s.to.GetProperty().GetNoObjectLock(); {
+	case at != 0 && at < p.bucket.CreatedNs:
+		s.Stays = "the bucket did not exist at that moment"
+	case !found:
+		s.Stays = "only an undo without --by and --until takes it back"
+	case shared:
+		s.Stays = "several users have changed it, so only an undo without --by takes it back"
+	case p.request.Exact:
+	case unlocks && p.bucket.ObjectLock.GetMode() != "":
+		s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: withoutDefault(nil)}}
+	case unlocks, s.suspendsVersioning():
+		s.Stays = "only --exact turns it off"
+	}
+	return s
+}
+
+func withoutDefault(ref *ompb.BucketRef) *ompb.SetBucket {
+	return &ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{}}}
+}
+
+func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) error {
+	ref := req.GetUndoSettings().Ref
+	switch to := step.to.Value.(type) {
+	case *ompb.Setting_Quota:
+		to.Quota.Of = &ompb.UsageScope{Scope: &ompb.UsageScope_Bucket{Bucket: ref}}
+		return s.change(ctx, req, to.Quota)
+	case *ompb.Setting_Rules:
+		return s.restoreRules(ctx, req, to.Rules)
+	case *ompb.Setting_Targets:
+		return s.restoreTargets(ctx, req, step.from.GetTargets().Targets, to.Targets.Targets)
+	}
+	property := step.to.GetProperty()
+	if property.Ref = ref; property.GetNoObjectLock() {
+		if err := cmp.Or(s.change(ctx, req, withoutDefault(ref)), s.checkMayRelease()); err != nil {
+			return err
+		}
+		if err := s.checkNothingLocked(ref); err != nil {
+			return err
+		}
+	}
+	return s.change(ctx, req, property)
+}
+
+// restoreRules sets rules of replication. If one of their targets is gone, it still ends the present rules.
+func (s *Service) restoreRules(ctx context.Context, req *ompb.Request, rules *ompb.ChangeTargets_Rules) error {
+	set := func(rules *ompb.ChangeTargets_Rules) error {
+		change := &ompb.ChangeTargets_Rules_{Rules: rules}
+		return s.change(ctx, req, &ompb.ChangeTargets{Ref: req.GetUndoSettings().Ref, Change: change})
+	}
+	err := set(rules)
+	if errors.Is(err, ozerr.InvalidArgument) && set(&ompb.ChangeTargets_Rules{}) == nil {
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "the bucket has no rules now")
+	}
+	return err
+}
+
+// restoreTargets removes the targets that were added. The history has no secrets, so no target can come back.
+func (s *Service) restoreTargets(ctx context.Context, req *ompb.Request, from, to []*ompb.ReplicationTarget) error {
+	lacks := func(all []*ompb.ReplicationTarget, t *ompb.ReplicationTarget) bool {
+		return !slices.ContainsFunc(all, func(other *ompb.ReplicationTarget) bool {
+			return proto.Equal(other.Address, t.Address)
+		})
+	}
+	var problems []string
+	for _, t := range from {
+		if !lacks(to, t) {
+			continue
+		}
+		remove := &ompb.ChangeTargets{
+			Ref: req.GetUndoSettings().Ref, Target: t.Id, Change: &ompb.ChangeTargets_Remove{Remove: true},
+		}
+		if err := s.change(ctx, req, remove); err != nil {
+			problems = append(problems, fmt.Sprintf("%s/%s remains: %v", t.Address.Url, t.Address.Bucket, err))
+		}
+	}
+	for _, t := range to {
+		if lacks(from, t) {
+			problems = append(problems, fmt.Sprintf("add %s/%s again with its secret", t.Address.Url, t.Address.Bucket))
+		}
+	}
+	if len(problems) > 0 {
+		return ozerr.New(ozerr.InvalidBucketState, "%s", strings.Join(problems, "; "))
+	}
+	return nil
+}
