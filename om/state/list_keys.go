@@ -13,7 +13,7 @@ func (c *call) listKeys(b *ompb.BucketInfo, r *ompb.ListKeys) (*ompb.Response, e
 	if r.At != nil || b.Fork != nil {
 		return c.listKeysAt(b, r)
 	}
-	list, limit := &ompb.KeyList{}, page(r.Limit)
+	list, limit := &ompb.KeyList{}, newPageLimit(r.Limit)
 	it := table.Keys.Iter(c.tx, table.ObjectKey(b.Id, r.Prefix))
 	defer it.Close()
 	seek := func(name string) bool { return it.Seek(table.ObjectKey(b.Id, name)) }
@@ -22,7 +22,7 @@ func (c *call) listKeys(b *ompb.BucketInfo, r *ompb.ListKeys) (*ompb.Response, e
 		decode = table.Keys.DecodeMeta
 	}
 	for ok := seek(listingStart(r.After, r.Prefix, r.Delimiter)); ok; {
-		if len(list.Keys)+len(list.CommonPrefixes) == limit {
+		if limit.reached(len(list.Keys) + len(list.CommonPrefixes)) {
 			list.Truncated = true
 			break
 		}
@@ -36,6 +36,7 @@ func (c *call) listKeys(b *ompb.BucketInfo, r *ompb.ListKeys) (*ompb.Response, e
 		}
 		k := decode(it)
 		list.Keys = append(list.Keys, k)
+		limit.count(k.Meta, k.Acl)
 		list.Next = k.Key
 		ok = it.Next()
 	}

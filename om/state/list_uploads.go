@@ -11,12 +11,12 @@ import (
 // listUploads lists open uploads in order of keys, and uploads of the same key in order of
 // their initiation, like their ids.
 func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Response, error) {
-	list, limit := &ompb.UploadList{}, page(r.Limit)
+	list, limit := &ompb.UploadList{}, newPageLimit(r.Limit)
 	it := table.Uploads.Iter(c.tx, table.NamePrefix(b.Id, r.Prefix))
 	defer it.Close()
 	for ok := it.Seek(firstUpload(b.Id, r)); ok; {
 		key, id := splitUploadRow(it.Key())
-		if len(list.Uploads)+len(list.CommonPrefixes) == limit {
+		if limit.reached(len(list.Uploads) + len(list.CommonPrefixes)) {
 			list.Truncated = true
 			break
 		}
@@ -28,6 +28,7 @@ func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Respo
 		}
 		u := &upload{bucket: b, key: key, id: id, info: table.Uploads.Decode(it)}
 		list.Uploads = append(list.Uploads, u.full())
+		limit.count(u.info.Meta, u.info.Acl)
 		list.NextKey, list.NextUploadId = key, u.info.UploadId
 		ok = it.Next()
 	}

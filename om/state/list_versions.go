@@ -93,9 +93,9 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 	} else if err := w.startInKey(r.AfterKey, r.AfterVersion); err != nil {
 		return nil, err
 	}
-	list, limit := &ompb.VersionList{}, page(r.Limit)
+	list, limit := &ompb.VersionList{}, newPageLimit(r.Limit)
 	for key := w.key(); key != ""; key = w.key() {
-		if len(list.Versions)+len(list.CommonPrefixes) == limit {
+		if limit.reached(len(list.Versions) + len(list.CommonPrefixes)) {
 			list.Truncated = true
 			break
 		}
@@ -107,6 +107,7 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 		}
 		v := w.take()
 		list.Versions = append(list.Versions, v)
+		limit.count(v.Meta, v.Acl)
 		list.NextKey, list.NextVersion = key, versionName(v)
 	}
 	if !list.Truncated {

@@ -3,6 +3,10 @@ package state
 import (
 	"iter"
 	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // page returns the page size of a listing: limit, at most 1000; 0 stands for 1000.
@@ -11,6 +15,19 @@ func page(limit uint32) int {
 		return 1000
 	}
 	return int(limit)
+}
+
+// pageLimit ends a page early after 1 MiB of metadata and ACLs, so that the response fits into a message.
+type pageLimit struct{ entries, bytes int }
+
+func newPageLimit(limit uint32) pageLimit { return pageLimit{page(limit), 1 << 20} }
+
+func (p *pageLimit) reached(entries int) bool { return entries == p.entries || p.bytes <= 0 }
+
+func (p *pageLimit) count(meta *ompb.KeyMeta, acl *ompb.ACL) {
+	if meta != nil || acl != nil {
+		p.bytes -= proto.Size(meta) + proto.Size(acl)
+	}
 }
 
 // firstRows returns the values of up to limit rows, and whether there are more.

@@ -201,7 +201,7 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 // listKeysAt is listKeys for the past, and for a fork that is being copied. A page ends after maxExamined
 // keys that the state does not have, so a truncated page can be short or empty.
 func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Response, err error) {
-	list, limit, at, d := &ompb.KeyList{}, page(r.Limit), uint64(present), headOnly
+	list, limit, at, d := &ompb.KeyList{}, newPageLimit(r.Limit), uint64(present), headOnly
 	if r.At != nil {
 		if at, err = c.resolve(b, r.At); err != nil {
 			return nil, err
@@ -222,12 +222,13 @@ func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Respons
 			if skipped >= maxExamined && key != common {
 				list.Truncated, list.Next = true, key
 			}
-		case len(list.Keys)+len(list.CommonPrefixes) == limit:
+		case limit.reached(len(list.Keys) + len(list.CommonPrefixes)):
 			list.Truncated = true
 		case isCommon:
 			list.CommonPrefixes, list.Next = append(list.CommonPrefixes, common), common
 			w.seek(afterPrefix(common))
 		default:
+			limit.count(v.Meta, v.Acl)
 			list.Keys, list.Next = append(list.Keys, v), key
 		}
 	}

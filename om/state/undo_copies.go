@@ -91,7 +91,7 @@ func (k keyUndo) addRemovals(step *ompb.UndoStep) {
 			return
 		}
 		v.Blocks, v.Parts = nil, nil
-		k.plan.Steps = append(k.plan.Steps, &ompb.UndoStep{
+		k.addStep(&ompb.UndoStep{
 			Restore: &ompb.KeyToRestore{Key: v.Key, Delete: true, Noncurrent: true, CopyOrder: o.bytes()},
 			Version: v, RemovedNs: v.WrittenNs, RemovedBy: author(v),
 			Refusal: errorResponse(k.c.checkKept(k.bucket, v, present)),

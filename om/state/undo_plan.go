@@ -26,13 +26,13 @@ type undoPlanner struct {
 	refill      bool       // only missing keys get a version
 	refillsLast bool       // it is the one that they had last
 	from        undoCursor // the first step of the page
-	limit       int
+	limit       pageLimit
 	plan        *ompb.UndoPlan
 }
 
 func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, error) {
 	u := &undoPlanner{
-		c: c, r: r, bucket: b, source: b, until: present, began: c.newestIndex(), limit: page(r.Limit),
+		c: c, r: r, bucket: b, source: b, until: present, began: c.newestIndex(), limit: newPageLimit(r.Limit),
 		refill: !r.Exact && (r.DeletedId != 0 || r.LastVersions), refillsLast: !r.Exact && r.LastVersions,
 		plan: &ompb.UndoPlan{
 			ShortLived: &ompb.KeySample{}, Newer: &ompb.KeySample{}, Taken: &ompb.KeySample{},
@@ -48,9 +48,6 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 	}
 	u.plan.AtIndex, u.plan.UntilIndex = u.at, u.until
 	u.addKeys()
-	for _, step := range u.plan.Steps {
-		step.Restore.MomentIndex, step.Version.LockChanges = u.at, nil // these can be many
-	}
 	return &ompb.Response{Result: &ompb.Response_UndoPlan{UndoPlan: u.plan}}, nil
 }
 
@@ -105,7 +102,7 @@ func (u *undoPlanner) addKeys() {
 		if inPast {
 			key = firstKey(key, table.Past.Name(past))
 		}
-		if examined >= maxExamined || len(u.plan.Steps) == u.limit {
+		if examined >= maxExamined || u.limit.reached(len(u.plan.Steps)) {
 			u.plan.Next = u.token(undoCursor{key: key})
 			return
 		}
@@ -137,7 +134,7 @@ func (u *undoPlanner) token(next undoCursor) []byte {
 
 // endsBefore ends the page if it has no room for the next step, and reports whether the page has ended.
 func (u *undoPlanner) endsBefore(next undoCursor) bool {
-	if u.plan.Next == nil && len(u.plan.Steps) == u.limit {
+	if u.plan.Next == nil && u.limit.reached(len(u.plan.Steps)) {
 		u.plan.Next = u.token(next)
 	}
 	return u.plan.Next != nil
@@ -228,6 +225,8 @@ func (k keyUndo) addMissing(current *ompb.UndoStep) {
 func (k keyUndo) addStep(step *ompb.UndoStep) {
 	k.plan.Steps = append(k.plan.Steps, step)
 	r, v := step.Restore, step.Version
+	r.MomentIndex, v.LockChanges = k.at, nil // these can be many
+	k.limit.count(v.Meta, v.Acl)
 	if k.source.Versioning == "" || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 {
 		return
 	}
