@@ -123,6 +123,7 @@ type UndoStep struct {
 	Replaces   bool      // the key exists now
 	Noncurrent bool      // the version only returns to the older versions of its key
 	Deletes    bool      // the key is deleted; with Noncurrent, only this version, a copy from another store
+	Resends    bool      // with Deletes: the version is gone already, and the targets of replication are told so
 	Changed    time.Time // when the change that the step undoes was made
 	ChangedBy  string
 	Refusal    error // why Restore would fail; nil: no reason is known
@@ -131,9 +132,11 @@ type UndoStep struct {
 	byAdministrator bool
 }
 
-// Change returns what has happened to the key: "created", "overwritten" or "deleted".
+// Change returns what has happened to the key: "created", "overwritten", "deleted", or "unsent" for Resends.
 func (s *UndoStep) Change() string {
 	switch {
+	case s.Resends:
+		return "unsent"
 	case s.Deletes:
 		return "created"
 	case s.Replaces && !s.Noncurrent:
@@ -153,11 +156,12 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 	plan := resp.GetUndoPlan()
 	steps := mapSlice(plan.GetSteps(), func(s *ompb.UndoStep) UndoStep {
 		step := UndoStep{
-			Version: keyFrom(s.GetVersion()), Replaces: s.GetReplaces(), Noncurrent: s.GetRestore().GetNoncurrent(),
-			Deletes: s.GetRestore().GetDelete(), Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(),
+			Version: keyFrom(s.GetVersion()), Replaces: s.GetReplaces(),
+			Noncurrent: s.GetRestore().GetNoncurrent() || s.GetRestore().GetCopyOrder() != nil,
+			Deletes:    s.GetRestore().GetDelete(), Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(),
 			Refusal: ozerr.FromProto(s.GetRefusal()), restore: s.GetRestore(), byAdministrator: o.ByAdministrator,
 		}
-		step.Version.Key = s.GetRestore().GetKey()
+		step.Version.Key, step.Resends = s.GetRestore().GetKey(), s.GetRestore().GetResend()
 		return step
 	})
 	return UndoPlan{

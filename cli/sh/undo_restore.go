@@ -38,7 +38,9 @@ type outcome struct {
 }
 
 func (o *outcome) restored() uint64 { return o.undone["deleted"] + o.undone["overwritten"] }
-func (o *outcome) changes() uint64  { return o.restored() + o.undone["created"] + o.settings }
+func (o *outcome) changes() uint64 {
+	return o.restored() + o.undone["created"] + o.undone["unsent"] + o.settings
+}
 
 // count adds the result of a step.
 func (o *outcome) count(step *client.UndoStep, err error) {
@@ -200,6 +202,9 @@ func (u *undo) summarize(o *outcome) {
 	fmt.Fprintf(out, "%s %s (%s): %s deleted, %s overwritten.\n", restored, keyCount(o.restored()),
 		humanize.IBytes(o.bytes), humanize.Comma(int64(o.undone["deleted"])),
 		humanize.Comma(int64(o.undone["overwritten"])))
+	if n := o.undone["unsent"]; n > 0 {
+		fmt.Fprintf(out, "The undo also sends %s that replication has missed.\n", counted(n, "deletion"))
+	}
 	if n := o.undone["created"]; n > 0 {
 		fmt.Fprintf(out, "%s %s that did not exist then.\n", removed, keyCount(n))
 	}

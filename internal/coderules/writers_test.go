@@ -32,7 +32,7 @@ var writingMethods = []string{"Put", "Delete", "Move", "Change", "Extend"}
 var referenceFunctions = []string{"addReference", "removeReference", "moveReferences"}
 
 // entryPoints are the only methods in changeFiles that other files may call.
-var entryPoints = []string{"change", "checkEdit", "reindex"}
+var entryPoints = []string{"change", "checkEdit", "reindex", "resendRemoval"}
 
 func TestOnlyOneFunctionChangesVersions(t *testing.T) {
 	list := exec.CommandContext(t.Context(), "git", "grep", "-lE", `^package state$|"`+module+`om/table"`,

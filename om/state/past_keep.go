@@ -123,6 +123,9 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo, r *ompb.Removal) bool {
 	r.Size, r.AddedIndex, r.Overwritten = v.Size, v.AddedIndex, next != nil && !next.DeleteMarker
 	r.Unlisted, r.ByUndo = v.DeleteMarker || !why.listed, why.undo
+	if why.replicates || why.expires {
+		r.SentTo = c.targetsOfRemoval(b, v)
+	}
 	h := c.history(b)
 	c.putHistory(b.Id, h)
 	if !r.Overwritten && why.listed {
@@ -152,6 +155,19 @@ func (c *call) noteDeletion(h *ompb.BucketHistory) {
 		h.EmptiedIndex, h.EmptiedNs = c.index-1, c.now()
 	}
 	h.LastDeletionNs = c.now()
+}
+
+// resendRemoval tells the targets of replication that a past version was removed.
+func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
+	v, r := table.Past.Head(c.tx, p.row()), table.Removals.Get(c.tx, p.removalRow())
+	if v == nil || r == nil {
+		return
+	}
+	for _, t := range c.replicatedTo(b) {
+		c.markRemoved(b, t, v, true)
+	}
+	r.SentTo = c.targetsOfRemoval(b, v)
+	table.Removals.Put(c.tx, p.removalRow(), r)
 }
 
 // addRemoval stores the removal of a new past version, and counts it.

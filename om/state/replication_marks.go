@@ -51,14 +51,32 @@ func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 
 // markRemoved marks a removed version whose id no other version has taken.
 func (c *call) markRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) {
+	if row := removalMark(b, t, v, wasNewest); row != nil {
+		c.mark(t, v, row)
+	}
+}
+
+// removalMark returns the row for markRemoved, or nil if the target does not get the removal.
+func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
 	switch rule := t.Rule(v.Key, nil, true); {
 	case rule == nil:
 	case t.Address.Versions && rule.Deletes, b.Versioning == "" && rule.DeleteMarkers:
-		c.mark(t, v, &ompb.Unsent{Removed: true})
+		return &ompb.Unsent{Removed: true}
 	case !t.Address.Versions && b.Versioning != "" && wasNewest && (rule.Deletes || v.DeleteMarker):
 		// An older version may have become current. It replaces the deleted one at the target.
-		c.mark(t, v, &ompb.Unsent{Written: true, Removed: rule.Deletes})
+		return &ompb.Unsent{Written: true, Removed: rule.Deletes}
 	}
+	return nil
+}
+
+// targetsOfRemoval returns the number of targets whose rules select the removal of v.
+func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) {
+	for _, t := range c.replicatedTo(b) {
+		if removalMark(b, t, v, true) != nil {
+			n++
+		}
+	}
+	return n
 }
 
 // dateBefore returns the date with which v is sent so that it comes before a newer version; 0: its own.

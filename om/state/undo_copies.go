@@ -73,8 +73,8 @@ func (k keyUndo) removalReplaces(step *ompb.UndoStep) bool {
 	return sameObject(next, step.Version)
 }
 
-// addRemovals adds the steps that remove the copies. step is that for the current version, or nil. The version that
-// is to be the newest of the key stays.
+// addRemovals adds the steps that remove the copies. step is that for the current version, or nil. The object that
+// is to be current stays, and the delete marker that is to be the newest is replaced.
 func (k keyUndo) addRemovals(step *ompb.UndoStep) {
 	var newest *ompb.KeyInfo
 	if step == nil {
@@ -83,7 +83,8 @@ func (k keyUndo) addRemovals(step *ompb.UndoStep) {
 		newest = step.Version
 	}
 	for _, o := range k.stored.copies {
-		if o == orderOf(newest) || o.older(k.start().copy) {
+		isNewest := o == orderOf(newest)
+		if (isNewest && !newest.DeleteMarker) || o.older(k.start().copy) {
 			continue
 		}
 		v := k.c.findByOrder(k.bucket, k.cur.key, o)
@@ -92,7 +93,7 @@ func (k keyUndo) addRemovals(step *ompb.UndoStep) {
 		}
 		v.Blocks, v.Parts = nil, nil
 		k.addStep(&ompb.UndoStep{
-			Restore: &ompb.KeyToRestore{Key: v.Key, Delete: true, Noncurrent: true, CopyOrder: o.bytes()},
+			Restore: &ompb.KeyToRestore{Key: v.Key, Delete: true, Noncurrent: !isNewest, CopyOrder: o.bytes()},
 			Version: v, RemovedNs: v.WrittenNs, RemovedBy: author(v),
 			Refusal: errorResponse(k.c.checkKept(k.bucket, v, present)),
 		})
@@ -100,13 +101,16 @@ func (k keyUndo) addRemovals(step *ompb.UndoStep) {
 }
 
 // removeCopy carries out a step of addRemovals.
-func (c *call) removeCopy(b *ompb.BucketInfo, key string, o order) error {
-	v := c.findByOrder(b, key, o)
+func (c *call) removeCopy(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
+	v := c.findByOrder(b, r.Key, decodeOrder(r.CopyOrder))
 	switch {
 	case v == nil:
 		return nil
 	case !isCopy(v):
 		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
+	case !r.Noncurrent && c.isNewest(b, v):
+		return c.change(b, c.cause(),
+			edit{old: v, new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
 	}
 	return c.change(b, c.cause(), edit{old: v, event: notification.RemovedDelete})
 }

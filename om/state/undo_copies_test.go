@@ -111,3 +111,18 @@ func TestUndoNamesObjectsWithNewTagsOrACLs(t *testing.T) {
 		}
 	}
 }
+
+func TestExactUndoReplacesAForgedMarkerOfADeletedKey(t *testing.T) {
+	m := versionedMachine(t)
+	id := m.putAs("app", 10)
+	m.removed(remove("bkt", "k"))
+	at := m.thisState()
+	m.must(copied{id: versionid.Dashed(id), date: m.now, marker: true}.request())
+	for range 2 {
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+		m.wantVersions(0, 0, 10)
+	}
+	if v := m.must(ompb.New(&ompb.GetKey{Ref: ref("bkt"), Key: "k", VersionId: id})).GetKey().Key; v.Size != 10 {
+		t.Error(v)
+	}
+}

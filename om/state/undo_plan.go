@@ -163,7 +163,7 @@ func (u *undoPlanner) addKey(key string, past []pastVersion, stored storedVersio
 	if k.start() == (undoCursor{key: key}) {
 		k.addCurrent(step)
 	}
-	if u.bucket.Versioning == "" || u.source != u.bucket {
+	if (u.bucket.Versioning == "" && (cur != nil || step != nil)) || u.source != u.bucket {
 		return
 	}
 	if k.start().missing == (position{}) {
@@ -198,7 +198,8 @@ func (u *undoPlanner) isRelabelled(v *ompb.KeyInfo) bool {
 	return v.GetRelabelledIndex() > u.at && v.WrittenIndex <= u.at
 }
 
-// addMissing adds the steps that put versions back. current is the step for the current version, or nil.
+// addMissing adds the steps that put versions back, or that send their removal to the targets of replication.
+// current is the step for the current version, or nil.
 func (k keyUndo) addMissing(current *ompb.UndoStep) {
 	planned := map[uint64]bool{} // by serial
 	if current != nil && !k.isImpersonated(current.Version) && !k.removalReplaces(current) {
@@ -208,14 +209,16 @@ func (k keyUndo) addMissing(current *ompb.UndoStep) {
 		func(p pastVersion, from []byte) int { return bytes.Compare(p.removed.bytes(), from) })
 	for _, name := range k.past[first:] {
 		p := k.read(name)
-		if planned[p.version.Serial] || !k.isMissing(p) || k.wouldHide(p.version, k.cur.version) {
+		returns := k.isMissing(p) && !k.wouldHide(p.version, k.cur.version)
+		if planned[p.version.Serial] || (!returns && !k.isUnsent(p)) {
 			continue
 		}
 		if k.endsBefore(undoCursor{key: name.key, missing: name.removed}) {
 			return
 		}
 		step := k.restoreStep(p, present)
-		step.Restore.Noncurrent, planned[p.version.Serial] = true, true
+		step.Restore.Noncurrent, planned[p.version.Serial] = true, returns
+		step.Restore.Delete, step.Restore.Resend = !returns, !returns
 		k.addStep(step)
 	}
 }
@@ -227,7 +230,7 @@ func (k keyUndo) addStep(step *ompb.UndoStep) {
 	r, v := step.Restore, step.Version
 	r.MomentIndex, v.LockChanges = k.at, nil // these can be many
 	k.limit.count(v.Meta, v.Acl)
-	if k.source.Versioning == "" || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 {
+	if k.source.Versioning == "" || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 || r.Resend {
 		return
 	}
 	size := v.Size
@@ -244,6 +247,15 @@ func (k keyUndo) isMissing(p period) bool {
 	r := k.removal(p)
 	return r.GetErased() && k.isOwed(p.version) && p.removed.index <= k.until && cmp.Or(k.r.By, r.User) == r.User &&
 		k.c.findByOrder(k.bucket, p.key, orderOf(p.version)) == nil
+}
+
+// isUnsent reports whether a target of replication has missed the removal of a version, which an exact undo then sends.
+// That happens while the rules are off, and if the request claims to come from another store.
+func (k keyUndo) isUnsent(p period) bool {
+	r := k.removal(p)
+	gone := r.GetErased() || (k.bucket.Versioning == "" && !r.GetOverwritten() && !r.GetRetagged())
+	ofOtherStore := p.version.Replicated && cmp.Or(k.r.By, r.GetUser()) != r.GetUser()
+	return k.r.Exact && gone && !ofOtherStore && r.GetSentTo() < k.c.targetsOfRemoval(k.bucket, p.version)
 }
 
 // isOwed reports whether a version belongs to the state to which the key returns.

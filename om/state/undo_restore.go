@@ -44,7 +44,11 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		return err
 	}
 	if len(r.CopyOrder) == orderSize {
-		return c.removeCopy(b, r.Key, decodeOrder(r.CopyOrder))
+		return c.removeCopy(b, r)
+	}
+	if r.Resend {
+		c.resendRemoval(b, pastVersion{b.Id, r.Key, position{r.RemovedIndex, r.RemovedOrdinal}})
+		return nil
 	}
 	why, v, cur := c.cause(), c.toRestore(b, r), c.current(b, r.Key)
 	switch {

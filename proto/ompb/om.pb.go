@@ -16522,8 +16522,9 @@ type KeyToRestore struct {
 	Noncurrent     bool                   `protobuf:"varint,6,opt,name=noncurrent,proto3" json:"noncurrent,omitempty"`                         // only put it back among the versions of its key; if_generation is ignored
 	Delete         bool                   `protobuf:"varint,470,opt,name=delete,proto3" json:"delete,omitempty"`                               // restore the absence of the key
 	DeletedId      uint64                 `protobuf:"varint,471,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`        // as in PlanUndo
-	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete and noncurrent: order_ns and serial of a copy from another store to remove
+	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete: the order of a copy from another store to remove; unless noncurrent, a delete marker replaces it
 	OnlyContent    bool                   `protobuf:"varint,8,opt,name=only_content,json=onlyContent,proto3" json:"only_content,omitempty"`    // a new version gets the content, and the past version itself returns in a later step
+	Resend         bool                   `protobuf:"varint,9,opt,name=resend,proto3" json:"resend,omitempty"`                                 // with delete: only send the removal of the past version to the targets of replication
 	MomentIndex    uint64                 `protobuf:"varint,810,opt,name=moment_index,json=momentIndex,proto3" json:"moment_index,omitempty"`  // a default retention that the bucket has got since then does not apply; 0: unset
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -16625,6 +16626,13 @@ func (x *KeyToRestore) GetCopyOrder() []byte {
 func (x *KeyToRestore) GetOnlyContent() bool {
 	if x != nil {
 		return x.OnlyContent
+	}
+	return false
+}
+
+func (x *KeyToRestore) GetResend() bool {
+	if x != nil {
+		return x.Resend
 	}
 	return false
 }
@@ -19367,6 +19375,7 @@ type Removal struct {
 	Erased       bool                   `protobuf:"varint,5,opt,name=erased,proto3" json:"erased,omitempty"`                                 // a bucket with versioning lost the version; false: it only became noncurrent
 	Retagged     bool                   `protobuf:"varint,420,opt,name=retagged,proto3" json:"retagged,omitempty"`                           // the object stayed, and only its tags changed; a snapshot keeps the old ones
 	ByUndo       bool                   `protobuf:"varint,474,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`
+	SentTo       uint32                 `protobuf:"varint,6,opt,name=sent_to,json=sentTo,proto3" json:"sent_to,omitempty"` // the number of targets of replication that were told of it, or need not be
 	// For the list of accidents:
 	Size          uint64 `protobuf:"varint,470,opt,name=size,proto3" json:"size,omitempty"`
 	Overwritten   bool   `protobuf:"varint,471,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
@@ -19453,6 +19462,13 @@ func (x *Removal) GetByUndo() bool {
 		return x.ByUndo
 	}
 	return false
+}
+
+func (x *Removal) GetSentTo() uint32 {
+	if x != nil {
+		return x.SentTo
+	}
+	return 0
 }
 
 func (x *Removal) GetSize() uint64 {
@@ -21474,7 +21490,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
 	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
-	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\xed\x02\n" +
+	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\x85\x03\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -21489,7 +21505,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\xd7\x03 \x01(\x04R\tdeletedId\x12\x1d\n" +
 	"\n" +
 	"copy_order\x18\a \x01(\fR\tcopyOrder\x12!\n" +
-	"\fonly_content\x18\b \x01(\bR\vonlyContent\x12\"\n" +
+	"\fonly_content\x18\b \x01(\bR\vonlyContent\x12\x16\n" +
+	"\x06resend\x18\t \x01(\bR\x06resend\x12\"\n" +
 	"\fmoment_index\x18\xaa\x06 \x01(\x04R\vmomentIndex\"\xb3\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
@@ -21746,7 +21763,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x12expiring_snapshots\x18\xa5\x03 \x01(\rR\x11expiringSnapshots\x12\"\n" +
 	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndexB\f\n" +
 	"\n" +
-	"_window_ns\"\xb3\x02\n" +
+	"_window_ns\"\xcc\x02\n" +
 	"\aRemoval\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x12\n" +
@@ -21754,7 +21771,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rcurrent_since\x18\x04 \x01(\x04R\fcurrentSince\x12\x16\n" +
 	"\x06erased\x18\x05 \x01(\bR\x06erased\x12\x1b\n" +
 	"\bretagged\x18\xa4\x03 \x01(\bR\bretagged\x12\x18\n" +
-	"\aby_undo\x18\xda\x03 \x01(\bR\x06byUndo\x12\x13\n" +
+	"\aby_undo\x18\xda\x03 \x01(\bR\x06byUndo\x12\x17\n" +
+	"\asent_to\x18\x06 \x01(\rR\x06sentTo\x12\x13\n" +
 	"\x04size\x18\xd6\x03 \x01(\x04R\x04size\x12!\n" +
 	"\voverwritten\x18\xd7\x03 \x01(\bR\voverwritten\x12\x1b\n" +
 	"\bunlisted\x18\xd8\x03 \x01(\bR\bunlisted\x12 \n" +

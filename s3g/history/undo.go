@@ -86,7 +86,9 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	if err != nil {
 		return err
 	}
-	plan.Steps = slices.DeleteFunc(plan.Steps, func(s client.UndoStep) bool { return !selected.has(s.Version.Key) })
+	plan.Steps = slices.DeleteFunc(plan.Steps, func(s client.UndoStep) bool {
+		return !selected.has(s.Version.Key) || s.Resends // replication is the administrator's concern
+	})
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
 		Incomplete: plan.Incomplete, ShortLived: plan.ShortLived, Newer: plan.Newer, Relabelled: plan.Relabelled,
