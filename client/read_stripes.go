@@ -101,9 +101,26 @@ func (r *StripeReader) readCells(ctx context.Context, holders []Holder, dst []by
 		shard, at, n := stripe.Locate(r.scheme, r.block.GetBlockLength(), off)
 		part := dst[:min(n, uint64(len(dst)))]
 		dst, off = dst[len(part):], off+uint64(len(part))
-		g.Go(func() error { return r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, len(part)), part) })
+		g.Go(func() error { return r.readCell(ctx, holders, shard, at, part) })
 	}
 	return g.Wait()
+}
+
+// readCell fills dst from a piece, from offset at on. If too many pieces are damaged in that range, each of its units
+// may still have enough good ones.
+func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, at uint64, dst []byte) error {
+	err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, len(dst)), dst)
+	if err == nil || hope(err) > 0 || int(at%usualUnit)+len(dst) <= usualUnit {
+		return err
+	}
+	for len(dst) > 0 {
+		n := min(len(dst), int(usualUnit-at%usualUnit))
+		if err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, n), dst[:n]); err != nil {
+			return err
+		}
+		dst, at = dst[n:], at+uint64(n)
+	}
+	return nil
 }
 
 // rangeOf returns n bytes of a piece from offset at on.

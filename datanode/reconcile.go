@@ -52,7 +52,7 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	}
 	start := time.Now()
 	r := &reconcile{
-		order: what, leader: o.s.cfg.Leader, nodes: o.s.cfg.Nodes, repair: repair, slow: map[string]bool{},
+		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
 		unreadable: map[uint64]bool{}, shard: log.Shard, reader: o.s.reader,
 		throttle: o.throttle, fetched: o.s.metrics.fetched,
 	}
@@ -92,7 +92,7 @@ type reconcile struct {
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
 	lost       []uint64        // listed by om, without good bytes at any source that answered
-	unreadable map[uint64]bool // lost blocks that are stored here, and may be readable later
+	unreadable map[uint64]bool // lost blocks of which the old log may have bytes that the new one lacks
 	retryable  error           // the first error that may not occur again
 }
 
@@ -214,7 +214,6 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 
 // reconcileBlock makes sure that the replica holds one block that om lists.
 func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, here, verify bool) error {
-	mayReturn := false
 	if here = here && w.is(own, r.shard); here {
 		var err error
 		switch {
@@ -229,26 +228,38 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 		if ctx.Err() != nil || !isUnreadable(err) {
 			return err
 		}
-		// Without sources the old log may be the only one with these bytes.
-		mayReturn = errors.Is(err, ozerr.DiskFailed) || len(r.order.GetSources()) == 0
 	}
-	err := r.fetch(ctx, w)
+	err := r.fetch(ctx, w, here)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
+	case isLost(err):
+		return r.keepRemains(ctx, w.Local, here)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if isLost(err) {
-		r.lost = append(r.lost, w.Local)
-		if mayReturn {
-			r.unreadable[w.Local] = true
+	r.retryable = cmp.Or(r.retryable, err)
+	return nil
+}
+
+// keepRemains records that a block cannot be made whole. A new log gets what the old one has of the block.
+//
+// Invariant: a unit of a listed block that could be read here before a repair can be read after it.
+func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) error {
+	var err error
+	if here && r.repair.WritesNewLog() {
+		if err = r.repair.KeepDamaged(ctx, local); err != nil && !isUnreadable(err) {
+			return err
 		}
-	} else if r.retryable == nil {
-		r.retryable = err
 	}
+	kept := here && err == nil
+	onlyLog := len(r.order.GetSources()) == 0 && !r.repair.Missing() // the bytes may be behind a damaged header
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lost = append(r.lost, local)
+	r.unreadable[local] = errors.Is(err, ozerr.DiskFailed) || (onlyLog && !kept)
 	return nil
 }
 
@@ -365,12 +376,13 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 // copyUnlisted copies a block that no object uses, if there are good bytes of it
 // anywhere.
 func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[uint64]store.Block) error {
-	if _, here := stored[w.Local]; here {
+	_, here := stored[w.Local]
+	if here {
 		if err := r.repair.Keep(ctx, w.Local); err == nil || ctx.Err() != nil || !isUnreadable(err) {
 			return err
 		}
 	}
-	err := r.fetch(ctx, w)
+	err := r.fetch(ctx, w, here)
 	mayReturn := r.hasShards() && (errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout))
 	if err != nil && (ctx.Err() != nil || errors.Is(err, errLocalStore) || mayReturn) {
 		return err

@@ -31,9 +31,9 @@ type blockSource interface {
 	ReadAt(ctx context.Context, dst []byte, off uint64) error
 }
 
-// fetch copies a block from the first replica with good bytes, or else from the shards of a scheme. If all fail, it
-// prefers an error that may not occur again.
-func (r *reconcile) fetch(ctx context.Context, w wantedBlock) error {
+// fetch puts a block together from the good units of the replicas, or else of the shards of a scheme. With here, the
+// damaged block of this datanode is one of them. If all fail, fetch prefers an error that may not occur again.
+func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool) error {
 	var best error
 	done := func(err error) bool {
 		final := err == nil || ctx.Err() != nil || errors.Is(err, errLocalStore)
@@ -42,14 +42,12 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock) error {
 		}
 		return final
 	}
-	replicas, shards := r.sources()
-	for _, n := range replicas {
-		src := &sourceReader{r: r, src: r.nodes.Node(n), node: n.GetId(), w: w}
-		err := r.put(ctx, src, &src.w.Block)
-		if done(ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", n.GetId())) {
+	replicas, shards := r.sources(here)
+	if len(replicas) > 0 {
+		src := r.readReplicas(w, replicas)
+		if done(r.put(ctx, src, &src.w.Block)) {
 			return best
 		}
-		r.demote(n, !isLost(err))
 	}
 	for scheme, holders := range shards {
 		if done(r.fetchPieces(ctx, w, scheme, holders)) {
@@ -73,14 +71,14 @@ func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Schem
 }
 
 // sources returns the sources with replicas, and those with shards by their scheme. Replicas that failed to answer
-// are last, so that not every block waits for them.
-func (r *reconcile) sources() (replicas []*commonpb.Node, shards map[ompb.Scheme][]client.Holder) {
+// are last, so that not every block waits for them. withOwn adds the log that is being repaired.
+func (r *reconcile) sources(withOwn bool) (replicas []*commonpb.Node, shards map[ompb.Scheme][]client.Holder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var slow []*commonpb.Node
 	shards = map[ompb.Scheme][]client.Holder{}
-	for i, n := range r.order.GetSources() {
-		switch shard := r.sourceShard(i); {
+	add := func(n *commonpb.Node, shard dnpb.Shard) {
+		switch {
 		case shard != 0:
 			scheme := ompb.SchemeOfShard(shard)
 			shards[scheme] = append(shards[scheme], client.Holder{Node: n, Number: shard.Number()})
@@ -89,6 +87,12 @@ func (r *reconcile) sources() (replicas []*commonpb.Node, shards map[ompb.Scheme
 		default:
 			replicas = append(replicas, n)
 		}
+	}
+	for i, n := range r.order.GetSources() {
+		add(n, r.sourceShard(i))
+	}
+	if withOwn {
+		add(&commonpb.Node{Id: ownNode}, r.shard)
 	}
 	return append(replicas, slow...), shards
 }
@@ -101,10 +105,10 @@ func (r *reconcile) sourceShard(i int) dnpb.Shard {
 	return 0
 }
 
-func (r *reconcile) demote(n *commonpb.Node, slow bool) {
+func (r *reconcile) demote(node string, slow bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.slow[n.GetId()] = slow
+	r.slow[node] = slow
 }
 
 // put stores a block, or the shard's piece of it. b is complete once src has returned its checksums.
@@ -113,28 +117,21 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	if err != nil {
 		return err
 	}
+	if len(r.order.GetLocals()) > 0 && b.Length > fetchStep {
+		if err := r.rehearse(ctx, src, b.Length, sums); err != nil {
+			return err
+		}
+	}
 	var sourceFailed atomic.Bool
-	read := func(dst []byte, off uint64) error {
+	length, next := r.content(ctx, b.Length, sums, func(dst []byte, off uint64) error {
 		err := src.ReadAt(ctx, dst, off)
 		sourceFailed.Store(err != nil)
 		return err
-	}
-	length := b.Length
+	})
 	if r.shard == 0 {
-		buf := make([]byte, min(fetchStep, length))
-		err = r.repair.Put(ctx, *b, func(off uint64, n int) ([]byte, error) {
-			return buf[:n], cmp.Or(r.throttle(ctx, n), read(buf[:n], off))
-		})
+		err = r.repair.Put(ctx, *b, func(_ uint64, n int) ([]byte, error) { return next(n) })
 	} else {
-		scheme := ompb.SchemeOfShard(r.shard)
-		piece := stripe.Piece{Scheme: scheme, Number: r.shard.Number(), Length: b.Length, Sums: sums, ReadAt: read}
-		length = stripe.PieceLength(scheme, b.Length)
-		err = r.repair.PutPiece(ctx, b.Local, length, func(n int) ([]byte, error) {
-			if err := r.throttle(ctx, n); err != nil {
-				return nil, err
-			}
-			return piece.Next(n)
-		})
+		err = r.repair.PutPiece(ctx, b.Local, length, next)
 	}
 	if err != nil && !sourceFailed.Load() && !errors.Is(err, ozerr.ChecksumMismatch) {
 		return errors.Join(errLocalStore, err)
@@ -143,6 +140,41 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 		r.fetched(int(length))
 	}
 	return err
+}
+
+// rehearse reads all that put needs, and stores nothing. A block that is beyond repair is reported again and again, and
+// each attempt would otherwise append its beginning to the log.
+func (r *reconcile) rehearse(ctx context.Context, src blockSource, blockLength uint64, sums []uint32) error {
+	length, next := r.content(ctx, blockLength, sums, func(dst []byte, off uint64) error {
+		return src.ReadAt(ctx, dst, off)
+	})
+	for off := uint64(0); off < length; off += fetchStep {
+		if _, err := next(int(min(fetchStep, length-off))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// content returns the length of what this log stores of a block, and a function that returns the next n bytes of it.
+func (r *reconcile) content(ctx context.Context, length uint64, sums []uint32,
+	read func(dst []byte, off uint64) error) (uint64, func(n int) ([]byte, error)) {
+	if r.shard == 0 {
+		buf, off := make([]byte, min(fetchStep, length)), uint64(0)
+		return length, func(n int) ([]byte, error) {
+			err := cmp.Or(r.throttle(ctx, n), read(buf[:n], off))
+			off += uint64(n)
+			return buf[:n], err
+		}
+	}
+	scheme := ompb.SchemeOfShard(r.shard)
+	piece := stripe.Piece{Scheme: scheme, Number: r.shard.Number(), Length: length, Sums: sums, ReadAt: read}
+	return stripe.PieceLength(scheme, length), func(n int) ([]byte, error) {
+		if err := r.throttle(ctx, n); err != nil {
+			return nil, err
+		}
+		return piece.Next(n)
+	}
 }
 
 // sourceReader reads a block from one replica. It verifies each unit against its checksum, the

@@ -17,6 +17,8 @@ import (
 
 var checkObjects = flag.Int("check.objects", 1_000_000, "the larger number of objects for BenchmarkCheck")
 
+var checkData = flag.Bool("check.data", false, "BenchmarkCheck reads all data")
+
 // BenchmarkCheck measures at two sizes the time and the memory of a check of an idle store, and then how much of their
 // rate clients keep during a check.
 //
@@ -92,7 +94,7 @@ type checkLoad struct {
 }
 
 func (l *checkLoad) check(ctx context.Context, progress func(float64)) {
-	if r, err := l.Check(ctx, client.CheckOptions{Progress: progress}); err != nil || !r.Passed {
+	if r, err := l.Check(ctx, client.CheckOptions{ReadData: *checkData, Progress: progress}); err != nil || !r.Passed {
 		l.b.Errorf("check: %v, %v", r, err)
 	}
 }

@@ -66,6 +66,19 @@ func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding,
 
 func (c *checkedStore) Reported() []uint64 { return c.s.view.Held() }
 
+func (c *checkedStore) AllHaveReported() bool {
+	for _, n := range c.t.nodes.All() {
+		id := n.Node.Id
+		if id == ompb.BackupNode || c.t.nodes.State(id) == ompb.Decommissioned {
+			continue
+		}
+		if _, known := c.s.view.Replica(id, 0); !known || c.s.view.Health(id) == fleet.Dead {
+			return false
+		}
+	}
+	return true
+}
+
 func (c *checkedStore) Replicas(info *ompb.ContainerInfo) int {
 	factor, _ := fleet.ReplicationFactor(info.Replication, c.s.cfg.Blocks.Replication) // the log has valid names only
 	return c.s.view.Copies(factor)
@@ -84,11 +97,16 @@ func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 }
 
 func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.ReadRequest,
-	buf []byte) ([]byte, error) {
+	buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req.Node, req.Token = node.Id, c.token(req.Block.Container)
-	return c.client(node).CallBulk(ctx, "dn.Read", req, nil, &dnpb.ReadResponse{}, buf)
+	resp := &dnpb.ReadResponse{}
+	payload, err := c.client(node).CallBulk(ctx, "dn.Read", req, nil, resp, buf)
+	if err == nil && resp.DiskHasClients { // a long transfer sends no requests to om
+		c.s.clientRequests.Add(1)
+	}
+	return resp, payload, err
 }
 
 func (c *checkedStore) client(node *commonpb.Node) *rpc.Client {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -72,9 +71,7 @@ func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 		return
 	}
 	_ = c.disk.do(ctx, func() error {
-		m, err := c.disk.manifest(manifestKey{c.key, r.place}, uint64(r.length), func() (format.Manifest, error) {
-			return c.readManifest(c.file, r)
-		})
+		m, err := c.rememberedManifest(c.file, r)
 		for _, p := range rangesOf(m.Pieces, int64(from)) {
 			_ = c.file.Prefetch(p.Off, int64(p.Length))
 		}

@@ -100,3 +100,23 @@ func TestClientsFirst(t *testing.T) {
 		})
 	}
 }
+
+// A reader with its own pauses learns of clients. It neither waits for them nor counts as one.
+func TestPacedReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opt := store.DefaultOptions()
+		opt.MinFree, opt.ClientsFirst = 0, true
+		s, err := store.Open([]store.Disk{{Dir: "/d1", FS: vfstest.NewMem(0)}}, opt)
+		must(t, err)
+		defer func() { must(t, s.Close(ctx)) }()
+		keep(t, s, block(1, 1), bytesFor(1, 100))
+		for _, want := range []bool{true, true, false} {
+			time.Sleep(900 * time.Millisecond)
+			began := time.Now()
+			resp, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 1), Length: 100, Paced: true})
+			if must(t, err); resp.DiskHasClients != want || time.Since(began) > 0 {
+				t.Errorf("the response is %v after %v", resp, time.Since(began))
+			}
+		}
+	})
+}

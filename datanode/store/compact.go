@@ -114,7 +114,7 @@ func (s *Set) compact(ctx context.Context, c *container,
 func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(context.Context, int) error) error {
 	for r := range c.blocks(0) {
 		failpoint.Hit("dn/compact-mid")
-		err := to.copyBlock(ctx, c, r, throttle)
+		err := to.copyBlock(ctx, c, r, c.readVerified, throttle)
 		if err == nil {
 			continue
 		}

@@ -3,6 +3,9 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -19,18 +22,29 @@ type Block struct {
 // copyStep is how many bytes of a block are copied at a time.
 const copyStep = 1 << 20
 
-// reader returns n bytes of a block from an offset.
-type reader func(off uint64, n int) ([]byte, error)
+// reader returns n bytes of a block from an offset, and the checksums to store for their units.
+type reader func(off uint64, n int) (data []byte, sums []uint32, err error)
+
+// summing returns a reader that computes the checksums from the bytes.
+func summing(read func(off uint64, n int) ([]byte, error)) reader {
+	return func(off uint64, n int) ([]byte, []uint32, error) {
+		data, err := read(off, n)
+		if err != nil {
+			return nil, nil, err
+		}
+		return data, unitSums(data), nil
+	}
+}
 
 // importBlock stores a block from another log or datanode, in place of the current one. With hasCRC, it
-// verifies its bytes against b. It returns before the block is durable and visible. A block
+// verifies its checksums against b. It returns before the block is durable and visible. A block
 // that is deleted here stays deleted, which is not an error.
 func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read reader) error {
 	p := &pending{local: b.Local}
 	var last, gone bool
 	step := func() error {
 		n := int(min(copyStep, b.Length-p.length))
-		data, err := read(p.length, n)
+		data, sums, err := read(p.length, n)
 		if err != nil {
 			return err
 		}
@@ -38,7 +52,7 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 			return ozerr.New(ozerr.ChecksumMismatch, "block %d: got %d bytes, want %d", b.Local, len(data), n)
 		}
 		last = p.length+uint64(n) == b.Length
-		in := importedChunk(b, p.length, data, last)
+		in := importedChunk(b, p.length, data, sums, last)
 		if !hasCRC {
 			b.CRC = crc32c.Combine(b.CRC, in.crc, int64(n))
 			in.blockCRC = b.CRC
@@ -65,8 +79,7 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 }
 
 // importedChunk returns a write of a repair. The block is verified when it is complete.
-func importedChunk(b Block, off uint64, data []byte, last bool) *incoming {
-	sums := unitSums(data)
+func importedChunk(b Block, off uint64, data []byte, sums []uint32, last bool) *incoming {
 	return &incoming{
 		local: b.Local, offset: off, data: data, sums: sums, crc: crc32c.Whole(sums, format.Unit, int64(len(data))),
 		commit: last, length: b.Length, blockCRC: b.CRC,
@@ -152,12 +165,30 @@ func (c *container) readVerified(m format.Manifest, off uint64, data []byte) err
 	return nil
 }
 
-// copyBlock copies a block from another log of the same container and verifies it.
-func (c *container) copyBlock(ctx context.Context, from *container, r row,
+// readRemains reads whole units of a damaged block without checking them. Zeros stand for bytes that the file has
+// lost, unless the file has lost the whole block.
+func (c *container) readRemains(m format.Manifest, off uint64, data []byte) error {
+	clear(data)
+	for unit := range slices.Chunk(data, format.Unit) {
+		err := readPieces(c.file, m.Pieces, off, unit)
+		if err != nil && (off == 0 || !errors.Is(err, io.ErrUnexpectedEOF)) {
+			return c.readError(err)
+		}
+		off += format.Unit
+	}
+	return nil
+}
+
+// unitReader is readVerified or readRemains.
+type unitReader func(m format.Manifest, off uint64, data []byte) error
+
+// copyBlock copies a block from another log of the same container. The units keep their checksums, so a damaged unit
+// stays recognizable.
+func (c *container) copyBlock(ctx context.Context, from *container, r row, read unitReader,
 	throttle func(context.Context, int) error) error {
 	var m format.Manifest
 	err := from.disk.do(ctx, func() (err error) {
-		m, err = from.readManifest(from.file, r)
+		m, err = from.rememberedManifest(from.file, r)
 		return err
 	})
 	if err != nil {
@@ -165,10 +196,11 @@ func (c *container) copyBlock(ctx context.Context, from *container, r row,
 	}
 	buf := make([]byte, min(copyStep, m.Length))
 	b := Block{r.local, uint64(r.length), r.crc}
-	return c.importBlock(ctx, b, true, func(off uint64, n int) ([]byte, error) {
+	return c.importBlock(ctx, b, true, func(off uint64, n int) ([]byte, []uint32, error) {
 		if err := cmp.Or(throttle(ctx, n), from.disk.giveWay(ctx)); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		return buf[:n], from.disk.do(ctx, func() error { return from.readVerified(m, off, buf[:n]) })
+		sums := m.Sums[off/format.Unit:][:(n+format.Unit-1)/format.Unit]
+		return buf[:n], sums, from.disk.do(ctx, func() error { return read(m, off, buf[:n]) })
 	})
 }

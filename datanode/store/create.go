@@ -70,6 +70,11 @@ func (s *Set) createLog(d *disk, suffix string, h format.FileHeader) (*container
 	// The file gets its name when the header is complete: a shorter log is always damage.
 	name := fileName(d, logOf(h), suffix)
 	err := vfs.WriteFile(d.FS, name, h.Encode())
+	if notExist(err) && d.checkMark() == nil { // the disk is mounted, but another program has deleted the folder
+		if err = vfs.MkdirSynced(d.FS, d.containersDir()); err == nil {
+			err = vfs.WriteFile(d.FS, name, h.Encode())
+		}
+	}
 	if err != nil {
 		return nil, ozerr.Wrap(diskCode(err), err, "creating a log for container %d", h.Container)
 	}

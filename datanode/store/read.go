@@ -48,9 +48,11 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 		if err != nil {
 			return Response{}, err
 		}
-		if !req.GetBackground() {
+		switch {
+		case req.GetPaced():
+		case !req.GetBackground():
 			c.noteClient()
-		} else if !mayWait { // only before the first try, so that the pause is not taken for a disk that hangs
+		case !mayWait: // only before the first try, so that the pause is not taken for a disk that hangs
 			c.prefetchRun(ctx, req)
 			if err := c.disk.giveWay(ctx); err != nil {
 				return Response{}, err
@@ -94,6 +96,7 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 		return Response{}, err
 	}
 	response := newResponse(req, m, from, to, buf)
+	response.DiskHasClients = req.GetPaced() && c.disk.hasClients()
 	if req.GetWantLocation() {
 		response.Location = c.location(m.Pieces)
 	}
@@ -138,9 +141,7 @@ func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) 
 			err = ozerr.New(ozerr.Internal, "the read of block %d in container %d panicked", r.local, c.id)
 		}
 	}()
-	m, err = c.disk.manifest(manifestKey{c.key, r.place}, uint64(r.length), func() (format.Manifest, error) {
-		return c.readManifest(file, r)
-	})
+	m, err = c.rememberedManifest(file, r)
 	if err == nil {
 		err = readPieces(file, m.Pieces, from, buf)
 	}
@@ -213,6 +214,13 @@ const maxManifests = 256
 type manifestKey struct {
 	file  [16]byte // its key, see dnpb.BlockLocation
 	place uint64   // that of the row
+}
+
+// rememberedManifest is like readManifest, but prefers what the disk remembers.
+func (c *container) rememberedManifest(file io.ReaderAt, r row) (format.Manifest, error) {
+	return c.disk.manifest(manifestKey{c.key, r.place}, uint64(r.length), func() (format.Manifest, error) {
+		return c.readManifest(file, r)
+	})
 }
 
 // manifest returns the result of read, and remembers it for a block of several units. It is stored behind the

@@ -127,12 +127,22 @@ func (r *Repair) Verify(ctx context.Context, local uint64) error {
 
 // Keep copies a block of the current replica to the new log, if all its bytes are good.
 func (r *Repair) Keep(ctx context.Context, local uint64) error {
+	return r.keep(ctx, local, r.old.readVerified)
+}
+
+// KeepDamaged copies a block to the new log as it is, with its good and its bad units. The error is ChecksumMismatch if
+// the current replica cannot find any of them.
+func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
+	return r.keep(ctx, local, r.old.readRemains)
+}
+
+func (r *Repair) keep(ctx context.Context, local uint64, read unitReader) error {
 	failpoint.Hit("dn/reconcile-mid")
 	x, ok := r.old.lookup(local)
 	if !ok {
 		return r.old.blockNotFound(local)
 	}
-	return r.to.disk.do(ctx, func() error { return r.to.copyBlock(ctx, r.old, x, r.throttle) })
+	return r.to.disk.do(ctx, func() error { return r.to.copyBlock(ctx, r.old, x, read, r.throttle) })
 }
 
 // Put stores a block from another datanode, in place of the current one. read returns n
@@ -141,7 +151,7 @@ func (r *Repair) Keep(ctx context.Context, local uint64) error {
 // deleted here stays deleted, which is not an error.
 func (r *Repair) Put(ctx context.Context, b Block, read func(off uint64, n int) ([]byte, error)) error {
 	failpoint.Hit("dn/reconcile-mid")
-	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, true, read) })
+	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, true, summing(read)) })
 }
 
 // PutPiece is like Put, for a piece that read computes from verified bytes. Its checksum is not known before.
@@ -149,7 +159,7 @@ func (r *Repair) PutPiece(ctx context.Context, local, length uint64, read func(n
 	failpoint.Hit("dn/piece-mid")
 	return r.to.disk.do(ctx, func() error {
 		return r.to.importBlock(ctx, Block{Local: local, Length: length}, false,
-			func(_ uint64, n int) ([]byte, error) { return read(n) })
+			summing(func(_ uint64, n int) ([]byte, error) { return read(n) }))
 	})
 }
 

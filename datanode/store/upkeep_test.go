@@ -272,7 +272,7 @@ func TestDeletedLogs(t *testing.T) {
 		},
 	}
 	for name, harm := range harms {
-		for _, by := range []string{"write", "scrub"} {
+		for _, by := range []string{"write", "scrub", "check"} {
 			t.Run(name+"/"+by, func(t *testing.T) {
 				dir, opt := t.TempDir(), store.DefaultOptions()
 				opt.MinFree = 0
@@ -285,10 +285,16 @@ func TestDeletedLogs(t *testing.T) {
 				must(t, s.Maintain(ctx, time.Now()))
 				keep(t, s, block(2, 2), bytesFor(2, 3000))
 				must(t, harm(dir+"/containers"))
-				if by == "write" {
+				switch by {
+				case "write":
 					must(t, s.Maintain(ctx, time.Now()))
-				} else {
+				case "scrub":
 					must(t, s.Scrubber(dir, unbounded).Pass(ctx))
+				case "check":
+					for id := uint64(1); id <= 2; id++ {
+						_, _, err := s.Inspect(ctx, store.LogID{Container: id}, false)
+						must(t, err)
+					}
 				}
 				reports, _, _ := s.Reports(0)
 				for _, c := range reports {

@@ -22,12 +22,15 @@ type Store interface {
 	ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error)
 	// Reported returns the containers that datanodes report, in order.
 	Reported() []uint64
+	// AllHaveReported reports whether Reported covers every datanode.
+	AllHaveReported() bool
 	// Replicas returns how many replicas a container that is not encoded should have.
 	Replicas(*ompb.ContainerInfo) int
 
 	ListBlocks(context.Context, *commonpb.Node, *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error)
 	// Read returns the payload, in buf if that is large enough.
-	Read(ctx context.Context, from *commonpb.Node, req *dnpb.ReadRequest, buf []byte) ([]byte, error)
+	Read(ctx context.Context, from *commonpb.Node, req *dnpb.ReadRequest,
+		buf []byte) (*dnpb.ReadResponse, []byte, error)
 
 	// Mend logs corrections of rows.
 	Mend(context.Context, *ompb.Mend) error
@@ -64,11 +67,26 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	if err := d.checkContainers(ctx); err != nil {
 		return nil, err
 	}
+	if o.Last.GetDeletionsStopped() && m.count[ompb.Finding_ERROR] == 0 && d.mayHaveMissedErrors() {
+		m.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
+	}
 	report.Findings, report.OmittedFindings = append(m.list, mended...), m.omitted
 	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(b.Severity, a.Severity) })
 	report.DeletionsStopped = m.count[ompb.Finding_ERROR] > 0
 	report.Passed = !report.DeletionsStopped && m.count[ompb.Finding_WARNING] == 0
 	return report, nil
+}
+
+// mayHaveMissedErrors reports whether an ERROR of an earlier check may be hidden from this one: a server has not
+// answered, or a container that was damaged has flaws still. Shards are compared with om only if all can be read.
+func (d *data) mayHaveMissedErrors() bool {
+	return d.incomplete || slices.ContainsFunc(d.report.DamagedContainers, d.wasDamaged)
+}
+
+// wasDamaged reports whether the last check has found damage in a container, or more damage than it could record.
+func (d *data) wasDamaged(container uint64) bool {
+	damaged := d.options.Last.GetDamagedContainers()
+	return len(damaged) == maxDamagedContainers || slices.Contains(damaged, container)
 }
 
 // maxRounds bounds how often the rows are mended and checked again.

@@ -46,7 +46,7 @@ func (m *member) flaw(kind, what string) flaw {
 }
 
 func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
-	read := d.options.ReadData || slices.Contains(d.options.Last.GetDamagedContainers(), p.id)
+	read := d.options.ReadData || d.wasDamaged(p.id)
 	c, members := &comparison{page: p}, make([]*member, len(p.nodes))
 	for i, node := range p.nodes {
 		members[i] = &member{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
@@ -101,20 +101,16 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 	}
 	intact := len(good)
 	if d.done++; read {
-		bad, err := d.readBlock(ctx, b, p.info.Encoding, good)
+		bad, unusable, err := d.readBlock(ctx, b, p.info.Encoding, good)
 		if err != nil {
 			return nil, err
 		}
-		for _, f := range bad {
-			if flaws = append(flaws, f); f.kind == KindDamagedCopy {
-				intact--
-			}
-		}
+		flaws, intact = append(flaws, bad...), intact-unusable
 	}
 	return append(flaws, d.judgeRedundancy(p.info, intact+unanswered)...), nil
 }
 
-// judgeRedundancy returns the flaw of a block of which at most so many copies are intact.
+// judgeRedundancy returns the flaw of a block whose worst unit has at most so many intact copies.
 func (d *data) judgeRedundancy(info *ompb.ContainerInfo, copies int) []flaw {
 	switch {
 	case copies < max(int(info.Encoding.GetData()), 1):

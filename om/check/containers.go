@@ -147,6 +147,7 @@ func (d *data) advance(blocks, bytes uint64) error {
 // the metadata, these are expected.
 func (d *data) findUnknownContainers(ctx context.Context) error {
 	var unknown []uint64
+	complete := d.store.AllHaveReported()
 	severity, reported := ompb.Finding_ERROR, d.store.Reported()
 	err := d.store.View(ctx, func(rows Rows) error {
 		unknown = slices.DeleteFunc(reported, func(id uint64) bool { return loadContainer(rows, id) != nil })
@@ -161,5 +162,18 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 			d.add(severity, KindUnknownContainer, "datanodes have container %d, which om does not know; it is kept", id)
 		}
 	}
+	if !complete && d.options.Last.GetDeletionsStopped() {
+		d.repeatUnknownContainers()
+	}
 	return err
+}
+
+// repeatUnknownContainers takes over those findings of the last check, because their datanode may only be away.
+func (d *data) repeatUnknownContainers() {
+	for _, last := range d.options.Last.GetFindings() {
+		found := slices.ContainsFunc(d.findings.list, func(f *ompb.Finding) bool { return f.Text == last.Text })
+		if last.Kind == KindUnknownContainer && !found {
+			d.add(last.Severity, last.Kind, "%s", last.Text)
+		}
+	}
 }

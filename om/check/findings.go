@@ -34,15 +34,17 @@ const (
 
 // findings collects the findings of a check.
 type findings struct {
-	list      []*ompb.Finding
-	omitted   uint64
-	count     [ompb.Finding_ERROR + 1]int
-	nameBytes [ompb.Finding_ERROR + 1]int
+	list       []*ompb.Finding
+	omitted    uint64
+	incomplete bool // something could not be checked
+	count      [ompb.Finding_ERROR + 1]int
+	nameBytes  [ompb.Finding_ERROR + 1]int
 }
 
 // add adds a finding, and returns it even if the report has no room for it.
 func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args ...any) *ompb.Finding {
 	finding := &ompb.Finding{Severity: severity, Kind: kind, Text: printable(fmt.Sprintf(format, args...))}
+	f.incomplete = f.incomplete || kind == KindUnchecked
 	if f.count[severity]++; f.count[severity] > maxFindings {
 		f.omitted++
 		finding.MoreObjects = true

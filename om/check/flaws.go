@@ -54,8 +54,8 @@ func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 		if f.kind == KindRedundancy && f.node != "" {
 			d.store.RepairContainer(container)
 		}
-		damaged, before := d.report.DamagedContainers, d.options.Last.GetDamagedContainers()
-		if (f.kind == KindDamagedCopy || f.kind == KindLostBlocks || slices.Contains(before, container)) &&
+		damaged := d.report.DamagedContainers
+		if (f.kind == KindDamagedCopy || f.kind == KindLostBlocks || d.wasDamaged(container)) &&
 			f.severity > ompb.Finding_NOTE && !slices.Contains(damaged, container) &&
 			len(damaged) < maxDamagedContainers {
 			d.report.DamagedContainers = append(damaged, container)

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/klauspost/reedsolomon"
 
@@ -19,7 +20,7 @@ import (
 // Sizes in bytes.
 const (
 	cellSize   = 1 << 20   // also that of each read
-	unitSize   = 256 << 10 // of a block, for each checksum in a trailer
+	unitSize   = 256 << 10 // for each checksum of a datanode or in a trailer
 	footerSize = 12
 )
 
@@ -36,9 +37,10 @@ func updateCRC(crc uint32, p []byte) uint32 {
 // reading is one copy or piece of a block that is being read.
 type reading struct {
 	*member
-	crc     uint32
-	chunk   []byte // the last one
-	problem *flaw  // the first one
+	crc      uint32
+	chunk    []byte   // the last one
+	problem  *flaw    // the first one
+	badUnits []uint64 // their offsets
 }
 
 func (r *reading) fail(f flaw) {
@@ -48,8 +50,9 @@ func (r *reading) fail(f flaw) {
 }
 
 // readBlock reads a block from members that list it correctly, and returns at most one flaw for each of them.
+// unusable is the largest number of them that are damaged in the same unit.
 func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, members []*member) (flaws []flaw,
-	err error) {
+	unusable int, err error) {
 	readings := make([]*reading, len(members))
 	for i, m := range members {
 		if readings[i] = (&reading{member: m}); i == len(d.buffers) {
@@ -64,16 +67,16 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 		size := min(cellSize, length-offset)
 		for i, r := range readings {
 			d.readChunk(ctx, r, &dnpb.ReadRequest{
-				Block: b.message(), Shard: r.shard, Offset: offset, Length: size, Background: true,
+				Block: b.message(), Shard: r.shard, Offset: offset, Length: size, Paced: true,
 			}, d.buffers[i])
 		}
 		whole.add(offset)
 		if err := d.advance(0, size*uint64(max(e.GetData(), 1))); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 	}
 	for _, r := range readings {
-		if r.crc != r.stored[b.local].Crc32C {
+		if r.crc != r.stored[b.local].Crc32C || len(r.badUnits) > 0 {
 			r.fail(r.flaw(KindDamagedCopy, "has bytes that do not match their checksum"))
 		}
 	}
@@ -83,22 +86,56 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 			flaws = append(flaws, *r.problem)
 		}
 	}
-	return flaws, nil
+	return flaws, damagedTogether(b, e, readings), nil
+}
+
+// damagedTogether returns the largest number of copies or pieces that are damaged in the same unit.
+func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
+	everywhere, worst, byUnit := 0, 0, map[uint64]int{}
+	for _, r := range readings {
+		if r.problem != nil && r.problem.kind == KindDamagedCopy && len(r.badUnits) == 0 {
+			everywhere++ // the checksums of its units do not show where
+		}
+		for _, offset := range r.badUnits {
+			byUnit[offset]++
+		}
+	}
+	for offset, n := range byUnit {
+		inTrailer := e != nil && offset >= cellsLength(b, e) // of which one good copy is enough
+		if !inTrailer || everywhere+n == len(readings) {
+			worst = max(worst, n)
+		}
+	}
+	return everywhere + worst
 }
 
 func (d *data) readChunk(ctx context.Context, r *reading, req *dnpb.ReadRequest, buf []byte) {
-	if r.problem != nil {
-		return
-	}
-	err := d.ask(ctx, r.node, func() (err error) { r.chunk, err = d.store.Read(ctx, r.node, req, buf); return err })
+	var resp *dnpb.ReadResponse
+	err := d.ask(ctx, r.node, func() (err error) {
+		resp, r.chunk, err = d.store.Read(ctx, r.node, req, buf)
+		return err
+	})
 	switch {
 	case d.silent[r.node.Id] != nil:
 		r.fail(d.silence(r.member))
 	case err != nil || uint64(len(r.chunk)) != req.Length:
 		r.fail(r.flaw(KindDamagedCopy, "has blocks that cannot be read"))
+		for at := uint64(0); at < req.Length; at += unitSize {
+			r.badUnits = append(r.badUnits, req.Offset+at)
+		}
 	default:
 		r.crc = updateCRC(r.crc, r.chunk)
+		r.findBadUnits(req.Offset, resp.GetChecksums())
 		d.report.BytesRead += req.Length
+	}
+}
+
+// findBadUnits compares the last chunk, which begins at offset, with the datanode's checksums of its units.
+func (r *reading) findBadUnits(offset uint64, sums []uint32) {
+	for i, unit := range slices.Collect(slices.Chunk(r.chunk, unitSize)) {
+		if i >= len(sums) || updateCRC(0, unit) != sums[i] {
+			r.badUnits = append(r.badUnits, offset+uint64(i)*unitSize)
+		}
 	}
 }
 

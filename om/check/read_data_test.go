@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -22,9 +23,16 @@ type shards struct {
 	pieces [][]byte
 }
 
-func (s shards) Read(_ context.Context, n *commonpb.Node, req *dnpb.ReadRequest, _ []byte) ([]byte, error) {
+func (s shards) Read(_ context.Context, n *commonpb.Node, req *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, []byte, error) {
 	i, err := strconv.Atoi(n.Id)
-	return s.pieces[i][req.Offset:][:req.Length], err
+	if req.Background || !req.Paced {
+		return nil, nil, errors.New("the datanode's pauses would add to those of the check")
+	}
+	resp, payload := &dnpb.ReadResponse{}, s.pieces[i][req.Offset:][:req.Length]
+	for unit := range slices.Chunk(payload, unitSize) {
+		resp.Checksums = append(resp.Checksums, updateCRC(0, unit))
+	}
+	return resp, payload, err
 }
 
 // encode returns the pieces of a block in the scheme 2+2.
@@ -76,7 +84,7 @@ func TestPiecesThatDoNotFit(t *testing.T) {
 			}
 			d := &data{metadata: &metadata{}, store: store, report: &ompb.CheckReport{},
 				options: Options{Step: func(float64) error { return nil }}}
-			flaws, err := d.readBlock(t.Context(), b, &commonpb.Encoding{Data: 2, Parity: 2}, members)
+			flaws, _, err := d.readBlock(t.Context(), b, &commonpb.Encoding{Data: 2, Parity: 2}, members)
 			var got []string
 			for _, f := range flaws {
 				got = append(got, fmt.Sprint(f.severity, " ", f.kind, " ", f.node))

@@ -338,7 +338,7 @@ func (p *plan) replaceBlocks() error {
 			continue
 		}
 		// Without sources the datanode only verifies the blocks and reports those that are lost. A
-		// damaged replica would be rewritten, which needs a source.
+		// damaged replica is rewritten as a whole, which the evaluation orders.
 		if !member || p.beyondRepair(c, at.node) {
 			p.useless[at] = member
 			continue

@@ -338,7 +338,9 @@ type ReadRequest struct {
 	WantLocation bool   `protobuf:"varint,171,opt,name=want_location,json=wantLocation,proto3" json:"want_location,omitempty"`
 	Shard        uint32 `protobuf:"varint,7,opt,name=shard,proto3" json:"shard,omitempty"` // as in WriteRequest; offset and length are then those in the piece
 	// The read is for a rebuild or a conversion, so it gives way to clients.
-	Background    bool `protobuf:"varint,8,opt,name=background,proto3" json:"background,omitempty"`
+	Background bool `protobuf:"varint,8,opt,name=background,proto3" json:"background,omitempty"`
+	// The caller gives way to clients by itself. The read does not wait for them, and does not count as theirs.
+	Paced         bool `protobuf:"varint,9,opt,name=paced,proto3" json:"paced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,16 +445,24 @@ func (x *ReadRequest) GetBackground() bool {
 	return false
 }
 
+func (x *ReadRequest) GetPaced() bool {
+	if x != nil {
+		return x.Paced
+	}
+	return false
+}
+
 type ReadResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	PayloadOffset uint64                 `protobuf:"varint,1,opt,name=payload_offset,json=payloadOffset,proto3" json:"payload_offset,omitempty"` // offset in the block of the payload's first byte
 	BlockLength   uint64                 `protobuf:"varint,2,opt,name=block_length,json=blockLength,proto3" json:"block_length,omitempty"`
 	Unit          uint32                 `protobuf:"varint,3,opt,name=unit,proto3" json:"unit,omitempty"` // bytes per checksum unit (the last may be shorter)
 	// CRC32C of each unit that the payload covers, or of the whole block with want_checksums.
-	Checksums     []uint32       `protobuf:"fixed32,4,rep,packed,name=checksums,proto3" json:"checksums,omitempty"`
-	Location      *BlockLocation `protobuf:"bytes,171,opt,name=location,proto3" json:"location,omitempty"` // with want_location
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Checksums      []uint32       `protobuf:"fixed32,4,rep,packed,name=checksums,proto3" json:"checksums,omitempty"`
+	Location       *BlockLocation `protobuf:"bytes,171,opt,name=location,proto3" json:"location,omitempty"`                                    // with want_location
+	DiskHasClients bool           `protobuf:"varint,5,opt,name=disk_has_clients,json=diskHasClients,proto3" json:"disk_has_clients,omitempty"` // with paced
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReadResponse) Reset() {
@@ -518,6 +528,13 @@ func (x *ReadResponse) GetLocation() *BlockLocation {
 		return x.Location
 	}
 	return nil
+}
+
+func (x *ReadResponse) GetDiskHasClients() bool {
+	if x != nil {
+		return x.DiskHasClients
+	}
+	return false
 }
 
 // BlockLocation says where in the container's log a block is. The datanode passes the open log
@@ -2095,7 +2112,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"progressMs\x12\x14\n" +
 	"\x05shard\x18\n" +
 	" \x01(\rR\x05shard\"\x0f\n" +
-	"\rWriteResponse\"\xb9\x02\n" +
+	"\rWriteResponse\"\xcf\x02\n" +
 	"\vReadRequest\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
@@ -2109,13 +2126,15 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\a \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
 	"background\x18\b \x01(\bR\n" +
-	"background\"\xc6\x01\n" +
+	"background\x12\x14\n" +
+	"\x05paced\x18\t \x01(\bR\x05paced\"\xf0\x01\n" +
 	"\fReadResponse\x12%\n" +
 	"\x0epayload_offset\x18\x01 \x01(\x04R\rpayloadOffset\x12!\n" +
 	"\fblock_length\x18\x02 \x01(\x04R\vblockLength\x12\x12\n" +
 	"\x04unit\x18\x03 \x01(\rR\x04unit\x12\x1c\n" +
 	"\tchecksums\x18\x04 \x03(\aR\tchecksums\x12:\n" +
-	"\blocation\x18\xab\x01 \x01(\v2\x1d.ozone.datanode.BlockLocationR\blocation\"U\n" +
+	"\blocation\x18\xab\x01 \x01(\v2\x1d.ozone.datanode.BlockLocationR\blocation\x12(\n" +
+	"\x10disk_has_clients\x18\x05 \x01(\bR\x0ediskHasClients\"U\n" +
 	"\rBlockLocation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x122\n" +
 	"\x06pieces\x18\x02 \x03(\v2\x1a.ozone.datanode.BlockPieceR\x06pieces\"<\n" +

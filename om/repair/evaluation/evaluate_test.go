@@ -120,7 +120,7 @@ func TestEvaluate(t *testing.T) {
 		{name: "damaged", replicas: "a closed, b closed, c unhealthy", health: UnderReplicated, actions: "repair c"},
 		{name: "damaged beyond repair in place", replicas: "a closed, b closed, c unhealthy spoilt", health: UnderReplicated, actions: "copy for c"},
 		{name: "all damaged", replicas: "a unhealthy, b unhealthy, c unhealthy", health: Unhealthy, actions: "repair a; repair b; repair c"},
-		{name: "the only replica damaged", replicas: "a unhealthy", with: "one", health: Unhealthy},
+		{name: "the only replica damaged", replicas: "a unhealthy", with: "one", health: Unhealthy, actions: "repair a"},
 		{name: "damaged one too many", replicas: "a closed, b closed, c closed, d unhealthy", health: Healthy, actions: "remove d"},
 		{name: "contents differ", replicas: "a closed=1, b closed=1, c closed=2", health: Healthy, actions: "repair a; repair b; repair c"},
 		{name: "contents differ just now", replicas: "a closed=1, b closed=1, c closed=2", with: "unsettled", health: Healthy},

@@ -125,13 +125,22 @@ func (j *evaluator) repairMembers() {
 			if j.Suspect = true; j.Settled && !r.Busy {
 				j.do(Action{Kind: Close, Node: r.Node.ID})
 			}
-		case j.repairable(r) && !r.Busy && j.sourcesBut(r) > 0 && (at == damaged || j.Listed || j.blocks):
+		case j.repairable(r) && !r.Busy && j.gainsFromRepair(r):
 			if j.Suspect = true; j.Settled || at == damaged {
 				j.do(Action{Kind: Repair, Node: r.Node.ID})
 			}
 		}
 	}
 	j.repairDiffering()
+}
+
+// gainsFromRepair reports whether there is something to copy to a damaged or lacking replica. A damaged one is also its
+// own source: its blocks may be intact in a file that has a bad record, or that was deleted and is still open.
+func (j *evaluator) gainsFromRepair(r Replica) bool {
+	if r.condition() == damaged {
+		return j.Listed || j.sourcesBut(r) > 0
+	}
+	return j.sourcesBut(r) > 0 && (j.Listed || j.blocks)
 }
 
 // repairDiffering reconciles replicas with om's list if their contents differ, if a surplus replica or

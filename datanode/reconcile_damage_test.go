@@ -1,0 +1,79 @@
+package datanode_test
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// newLostUnitRig has two replicas of block 1, which both have a bad bit in the byte at offset bad.
+func newLostUnitRig(t *testing.T) (r *rig, data []byte, bad int) {
+	r, data, bad = newRig(t, 2), blockData(1, 3<<20), 1<<20+500
+	r.om.know(1, data)
+	for i := range 2 {
+		putBig(t, r.dn[i], 1, data)
+		r.closeContainer(i)
+		flip(t, r.cfg[i], data[bad:][:64])
+	}
+	return r, data, bad
+}
+
+func (r *rig) logContent(i int) []byte {
+	r.t.Helper()
+	content, err := os.ReadFile(logs(r.cfg[i])[0])
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return content
+}
+
+func TestANewLogKeepsADamagedBlock(t *testing.T) {
+	for _, sources := range [][]int{{1}, nil} {
+		r, data, bad := newLostUnitRig(t)
+		if err := os.Remove(logs(r.cfg[0])[0]); err != nil {
+			t.Fatal(err)
+		}
+		resp, err := r.dn[0].ListBlocks(ctx, &dnpb.ListBlocksRequest{Container: 1, Inspect: dnpb.ListBlocksRequest_FILE})
+		if resp.GetDamage() == "" {
+			t.Fatalf("the inspection: %v, %v", resp, err)
+		}
+		if f := r.reconcile(0, nil, sources...); !slices.Equal(f.GetLost(), []uint64{1}) {
+			t.Fatalf("with the sources %v: %v", sources, f)
+		}
+		r.stop(0)
+		r.start(0)
+		damaged := slices.Clone(data[bad:][:64])
+		damaged[0] ^= 1
+		flip(t, r.cfg[0], damaged) // all other bytes, and all checksums, must be the original ones
+		r.check(0, map[uint64][]byte{1: data})
+	}
+}
+
+func TestAFutileRepairWritesNothing(t *testing.T) {
+	r, data, _ := newLostUnitRig(t)
+	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Locals = []uint64{1} }, 1)
+	if n := bytes.Count(r.logContent(0), data[:64]); n != 1 || f.GetCode() != string(ozerr.BlockNotFound) {
+		t.Errorf("the log has the beginning of the block %d times after %v", n, f)
+	}
+}
+
+// The index lacks a block whose header is damaged, but the bytes of the block are still in the log.
+func TestTheOnlyLogStaysWhileItHidesABlock(t *testing.T) {
+	r, data := newRig(t, 1), blockData(1, 1000)
+	r.om.know(1, data)
+	putBig(t, r.dn[0], 1, data)
+	r.closeContainer(0)
+	r.stop(0)
+	flip(t, r.cfg[0], []byte("mOzR"))
+	if err := os.Remove((&shardRig{rig: r}).files(0, "*.idx")[0]); err != nil {
+		t.Fatal(err)
+	}
+	r.start(0)
+	if f := r.reconcile(0, nil); f == nil || !bytes.Contains(r.logContent(0), data) {
+		t.Errorf("the repair has succeeded, or has removed the bytes: %v", f)
+	}
+}
