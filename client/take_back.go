@@ -8,21 +8,24 @@ import (
 )
 
 // UndoSettings gives the settings of a bucket the values that they had at a moment. Of the options, it uses At, Until,
-// By and Exact. Without At, it only lists who has changed settings. No policy applies, so it is not for gateways.
+// By and Exact. Without At, it only lists who has changed settings, and with DeletedID, it only compares the two
+// buckets. No policy applies, so it is not for gateways.
 func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 	dryRun bool) (*ompb.SettingsUndo, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{
 		Ref: bucketRefTo(ref), At: momentTo(o.At), Until: momentTo(o.Until), By: o.By, Exact: o.Exact, DryRun: dryRun,
+		DeletedId: o.DeletedID,
 	}))
 	return resp.GetSettingsUndo(), err
 }
 
 // ReleaseOptions select changes of locks among those of the last day.
 type ReleaseOptions struct {
-	Names      []string // of access keys or users; none: only count the versions, by access key
-	Since      time.Time
-	AfterIndex uint64
-	DryRun     bool
+	AccessKey string
+	User      string // in place of AccessKey; without either, the versions are only counted, by access key
+	Since     time.Time
+	DeletedID uint64 // the id of the bucket, if it is deleted
+	DryRun    bool
 }
 
 // ReleaseLocks takes back changes of the retentions and legal holds in a bucket, also in COMPLIANCE mode. It is not for
@@ -31,8 +34,8 @@ func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptio
 	sum := &ompb.ReleasedLocks{}
 	for more := true; more; more = len(sum.Next) > 0 {
 		resp, err := c.submit(ctx, ompb.New(&ompb.ReleaseLocks{
-			Ref: bucketRefTo(ref), Names: o.Names, SinceNs: toNS(o.Since), AfterIndex: o.AfterIndex, DryRun: o.DryRun,
-			From: sum.Next,
+			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, AccessKey: o.AccessKey, User: o.User,
+			SinceNs: toNS(o.Since), DryRun: o.DryRun, From: sum.Next,
 		}))
 		if err != nil {
 			return sum, err

@@ -59,12 +59,12 @@ func TestLocksBelongToTheKeyBehindASession(t *testing.T) {
 			t.Fatal(body)
 		}
 	}
-	release := func(name string, want uint64) {
-		done, err := w.cluster.Client().ReleaseLocks(t.Context(), client.S3Bucket("bucket"), client.ReleaseOptions{Names: []string{name}})
+	release := func(o client.ReleaseOptions, want uint64) {
+		done, err := w.cluster.Client().ReleaseLocks(t.Context(), client.S3Bucket("bucket"), o)
 		if err != nil || len(done.Counts) != 1 || done.Counts[0].Versions != want {
-			t.Errorf("%s: %v, %v", name, done, err)
+			t.Errorf("%+v: %v, %v", o, done, err)
 		}
 	}
-	release(stolen.AccessKey, 3)
-	release("app", 1)
+	release(client.ReleaseOptions{AccessKey: stolen.AccessKey}, 3)
+	release(client.ReleaseOptions{User: "app"}, 1)
 }

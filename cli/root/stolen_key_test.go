@@ -1,6 +1,7 @@
 package root
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"testing"
@@ -63,6 +64,32 @@ func (w *theft) lockByDefault(user string, days int) {
 	w.Helper()
 	w.set(user, client.BucketChange{Versioning: "Enabled"},
 		client.BucketChange{ObjectLock: &client.ObjectLock{Mode: "COMPLIANCE", Days: days}})
+}
+
+func (w *theft) lock(user, key string, change client.LockChange) {
+	w.Helper()
+	w.must(w.c.SetObjectLock(w.as(user), w.key(key), change, ""))
+}
+
+// erase lets the thief delete the current version of a key by its id.
+func (w *theft) erase(key string) {
+	w.Helper()
+	o, err := w.c.GetObject(w.Context(), w.key(key), "")
+	w.must(nil, err)
+	keys := []client.DeleteKey{{Key: key, VersionID: cmp.Or(o.VersionID, "null"), BypassGovernance: true}}
+	done, err := w.c.DeleteObjects(w.as("thief"), w.ref, keys, "")
+	w.must(nil, err)
+	w.must(nil, done[0].Err)
+}
+
+func (w *theft) enableLocks(user string) {
+	w.Helper()
+	w.set(user, client.BucketChange{Versioning: "Enabled"}, client.BucketChange{ObjectLock: &client.ObjectLock{}})
+}
+
+func governed(days int) client.LockChange {
+	until := time.Now().Add(time.Duration(days) * 24 * time.Hour)
+	return client.LockChange{Retention: &client.Retention{Mode: "GOVERNANCE", Until: until}, BypassGovernance: true}
 }
 
 func (w *theft) wantLocks(key string, days int, held bool) {
@@ -164,9 +191,9 @@ func TestExactUndoTakesBackObjectLock(t *testing.T) {
 	w.ozone("undo photos --at before --keep-settings -y", "", 0, "Restored 1 key")
 	w.wantLocks("a", 0, false)
 	w.ozone("undo photos --at before -y", "", 0, "only --exact turns it off")
-	w.ozone("undo photos --at before --exact --dry-run", "", 0, "Would release what thief-key has locked")
-	w.wantLocks("junk", 36500, false)
-	w.ozone("undo photos --at before --exact -y", "", 0, "2 versions")
+	w.ozone("undo photos --at before --exact -y", "", 255, "it stays on", "ozone admin locks release ACCESS-KEY")
+	w.ozone("admin locks release thief-key -y", "", 0, "3 versions") // with the copy that the undo has made
+	w.ozone("undo photos --at before --exact -y", "", 0)
 	if b, err := w.c.GetBucket(t.Context(), w.ref, ""); err != nil || b.ObjectLock != nil || b.Versioning != "Suspended" {
 		t.Errorf("%+v, %v", b, err)
 	}
@@ -186,19 +213,16 @@ func TestRegulatedStoreReleasesNothing(t *testing.T) {
 
 func TestReleaseLeavesTheLocksOfOthers(t *testing.T) {
 	w := newTheft(t)
-	lock := func(user, key string, change client.LockChange) {
-		w.must(w.c.SetObjectLock(w.as(user), w.key(key), change, ""))
-	}
 	w.lockByDefault("alice", 30)
 	for _, key := range []string{"extended", "lifted", "held twice"} {
 		w.put("alice", key)
 	}
-	lock("thief", "extended", client.LockChange{Retention: &client.Retention{Mode: "COMPLIANCE", Until: time.Now().AddDate(99, 0, 0)}})
-	lock("thief", "extended", client.LockChange{LegalHold: true})
-	lock("alice", "lifted", client.LockChange{LegalHold: true})
-	lock("thief", "lifted", client.LockChange{})
-	lock("thief", "held twice", client.LockChange{LegalHold: true})
-	lock("alice", "held twice", client.LockChange{LegalHold: true})
+	w.lock("thief", "extended", client.LockChange{Retention: &client.Retention{Mode: "COMPLIANCE", Until: time.Now().AddDate(99, 0, 0)}})
+	w.lock("thief", "extended", client.LockChange{LegalHold: true})
+	w.lock("alice", "lifted", client.LockChange{LegalHold: true})
+	w.lock("thief", "lifted", client.LockChange{})
+	w.lock("thief", "held twice", client.LockChange{LegalHold: true})
+	w.lock("alice", "held twice", client.LockChange{LegalHold: true})
 	for range 210 { // more than a page
 		w.put("thief", "junk")
 	}
@@ -207,13 +231,131 @@ func TestReleaseLeavesTheLocksOfOthers(t *testing.T) {
 	w.put("alice", "innocent")
 
 	w.ozone("admin locks list", "", 0, "photos: 213 versions (0 B) by thief, access key thief-key")
-	w.ozone("admin locks release thief-key", "no\n", 255, "214 versions", "still locks new versions")
+	w.ozone("admin locks release thief-key", "no\n", 255, "214 versions", "still applies to new versions")
 	w.wantLocks("junk", 30, false)
 	w.ozone("admin locks release thief-key", "yes\n", 0, "are released")
-	w.ozone("admin locks release thief -y", "", 0, "Nothing to release")
+	w.ozone("admin locks release --user thief -y", "", 0, "Nothing to release")
 	w.wantLocks("junk", 0, false)
 	w.wantLocks("extended", 30, false)
 	w.wantLocks("lifted", 30, true)
 	w.wantLocks("held twice", 30, true)
 	w.wantLocks("innocent", 30, false)
+}
+
+func TestReleaseAndUndoWorkInEitherOrder(t *testing.T) {
+	const release, undo = "admin locks release thief-key -y", "undo photos --at before --exact -y"
+	for _, commands := range [][]string{{release, undo}, {undo, release}} {
+		w := newTheft(t)
+		w.enableLocks("alice")
+		w.put("alice", "free")
+		w.put("alice", "held")
+		w.lock("alice", "held", client.LockChange{LegalHold: true})
+		w.set("alice", client.BucketChange{ObjectLock: &client.ObjectLock{Mode: "GOVERNANCE", Days: 1}})
+		w.put("alice", "retained")
+		w.lock("alice", "retained", governed(300))
+		w.ozone("sh snapshot create s3v/photos before", "", 0)
+
+		w.lock("thief", "free", governed(36500))
+		w.erase("free")
+		w.lock("thief", "held", client.LockChange{})
+		w.erase("held")
+		w.lock("thief", "retained", client.LockChange{Retention: &client.Retention{}, BypassGovernance: true})
+		w.put("thief", "retained")
+		for _, command := range commands {
+			w.ozone(command, "", 0)
+		}
+		w.wantLocks("free", 0, false)
+		w.wantLocks("held", 0, true)
+		w.wantLocks("retained", 300, false)
+	}
+}
+
+// hideLock leaves a lock that only the history has.
+func (w *theft) hideLock(key string) {
+	w.enableLocks("thief")
+	w.lock("thief", key, governed(36500))
+	w.erase(key)
+}
+
+func TestObjectLockStaysOnForLocksInTheHistory(t *testing.T) {
+	w := newTheft(t)
+	w.put("alice", "a")
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	w.hideLock("a")
+	w.ozone("admin locks list", "", 0, "thief-key, and 1 in the history")
+	w.ozone("undo photos --at before --exact -y", "", 255, "it stays on", "Restored 1 key")
+	w.ozone("admin locks release thief-key -y", "", 0)
+	w.ozone("undo photos --at before --exact -y", "", 0)
+	w.put("alice", "a")
+}
+
+func TestReleaseReachesDeletedBuckets(t *testing.T) {
+	w := newTheft(t)
+	w.put("alice", "a")
+	w.hideLock("a")
+	w.must(nil, w.c.DeleteBucket(w.as("thief"), w.ref, ""))
+	w.ozone("admin locks release thief-key", "yes\n", 0, "are released")
+	w.ozone("sh bucket undelete s3v/photos", "", 0)
+	w.wantLocks("a", 0, false)
+}
+
+func TestOnlyWhatIsNamedIsReleased(t *testing.T) {
+	w := newTheft(t)
+	w.enableLocks("alice")
+	w.put("alice", "a")
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	w.lockByDefault("alice", 30)
+	w.lock("alice", "a", client.LockChange{LegalHold: true})
+	w.ozone("undo photos --at before --exact -y", "", 0)
+	w.ozone("admin locks release alice -y", "", 0, "Nothing to release")
+	w.ozone("admin locks release --user alice-key -y", "", 0, "Nothing to release")
+	w.wantLocks("a", 0, true)
+	w.ozone("admin locks release --user alice -y", "", 0)
+	w.wantLocks("a", 0, false)
+}
+
+func TestReleaseAppliesARemovedDefault(t *testing.T) {
+	w := newTheft(t)
+	w.lockByDefault("alice", 30)
+	w.enableLocks("thief")
+	w.put("alice", "backup")
+	w.put("thief", "junk")
+	w.ozone("admin locks release thief-key -y", "", 0, "still applies to new versions")
+	w.wantLocks("backup", 30, false)
+	w.wantLocks("junk", 0, false)
+}
+
+func TestOneKeyCannotUseUpTheChangesOfALock(t *testing.T) {
+	w := newTheft(t)
+	w.enableLocks("alice")
+	w.put("alice", "a")
+	for i := range 51 {
+		_, err := w.c.SetObjectLock(w.as("thief"), w.key("a"), client.LockChange{LegalHold: i%2 == 0}, "")
+		if (err != nil) != (i == 50) {
+			t.Fatalf("change %d: %v", i, err)
+		}
+	}
+	w.lock("alice", "a", client.LockChange{LegalHold: true})
+}
+
+func TestUndoNamesSuspendedVersioning(t *testing.T) {
+	w := newTheft(t)
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	w.set("thief", client.BucketChange{Versioning: "Suspended"})
+	w.ozone("undo photos --at before --exact -y", "", 0, "by thief, stays: it is suspended")
+}
+
+func TestUndoDoesNotFillASwappedBucket(t *testing.T) {
+	for _, lastPolicy := range []string{"", "public"} {
+		w := newTheft(t)
+		w.put("alice", "a")
+		w.set("thief", policyChange(lastPolicy))
+		w.set("alice", client.BucketChange{Owner: "alice"})
+		w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
+		again := client.CreateBucketOptions{Volume: "s3alice", Bucket: "photos", Owner: "alice", S3: true}
+		w.must(w.c.CreateBucket(w.as("thief"), again))
+		w.set("thief", policyChange("public"))
+		w.ozone("undo photos -y", "1\n", 255, "by thief.", "other settings: policy.", "nothing was changed")
+		w.ozone("undo photos -y --keep-settings", "1\n", 0, "Restored 1 key")
+	}
 }

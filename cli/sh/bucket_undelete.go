@@ -42,6 +42,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 				return err
 			}
 			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, b.History.Full), b.ID
+			u.keepSettings = true
 			return u.confirmAndRestore(ctx)
 		}),
 	}

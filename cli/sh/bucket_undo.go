@@ -20,7 +20,7 @@ bucket exactly the keys and contents of the moment instead. Tags and ACLs are no
 undo prints the command that takes it back. If it is interrupted, run it again.
 
 The settings of the bucket, such as its policy, are taken back too. --exact also turns off versioning
-and object lock if they are new, and releases the new locks of whoever has changed object lock.
+and object lock if they are new. For the locks of a stolen key, run "ozone admin locks release" first.
 
 ` + momentHelp
 

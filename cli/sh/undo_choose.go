@@ -116,7 +116,7 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 		u.options, u.keepObjects = in.Undo, in.ofSettings && !in.Undo.Exact
 		return u.confirmAndRestore(ctx)
 	case u.bucket.ID != 0:
-		fmt.Fprintln(u.s.Out, "The bucket exists again. It gets the missing objects, and keeps its present settings.")
+		fmt.Fprintln(u.s.Out, "The bucket exists again. It can get the missing objects, but keeps its settings.")
 		u.options.At, u.options.DeletedID = in.Undo.At, in.deleted.ID
 		if in.deleted.Versioning != "" {
 			fmt.Fprintf(u.s.Out, "It gets no older versions. For those, use: %s\n", u.undeleteCommand())

@@ -32,7 +32,7 @@ type outcome struct {
 	before, after     client.Moment // the first and the last change
 	by                string        // whom the history names for them
 
-	settings       uint64 // that were taken back, and releases of locks
+	settings       uint64 // that were taken back
 	namedSettings  bool
 	settingFailure error // the first one
 }
@@ -174,7 +174,7 @@ func (u *undo) verdict(o *outcome) error {
 	case o.failure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", keyCount(o.failed))
 	case o.settingFailure != nil:
-		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings or locks cannot be taken back")
+		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be taken back")
 	case o.taken.Count > 0 && u.command != "": // a merge asks only for the missing keys
 		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
 	case o.incomplete && u.options.Exact && u.options.By == "":

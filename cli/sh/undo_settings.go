@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -30,20 +28,19 @@ func (u *undo) whySettingsStay() string {
 // undoSettings takes back the changes of the bucket's settings, or previews that, and prints them. It comes before the
 // objects, so that no policy, lifecycle rule or default retention of an attacker applies to these.
 func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
-	if u.command == "" || u.options.DeletedID != 0 || u.options.At.Emptied { // a deleted bucket is filled again
+	if u.options.DeletedID != 0 {
+		return u.compareWithDeleted(ctx)
+	}
+	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
 		return u.nameSettings(ctx)
 	}
 	ref, stays := refOf(u.bucket), u.whySettingsStay()
-	plan, err := u.store.UndoSettings(ctx, ref, u.options, true)
+	dryRun := o.preview || stays != ""
+	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
 	if err != nil {
 		return err
 	}
-	u.releaseLocks(ctx, plan, o) // locked versions would keep object lock on
-	if stays == "" && !o.preview && len(plan.Steps) > 0 {
-		if plan, err = u.store.UndoSettings(ctx, ref, u.options, false); err != nil {
-			return err
-		}
-		u.releaseLocks(ctx, plan, o) // the default retention has locked what clients wrote meanwhile
+	if !dryRun && len(plan.Steps) > 0 {
 		o.before.Index, o.after.Index, o.by = plan.BeforeIndex, plan.AfterIndex, client.Caller(ctx)
 		if u.bucket, err = u.store.GetBucket(ctx, ref, ""); err != nil {
 			return err
@@ -63,9 +60,32 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
 	}
 	if u.bucket.ObjectLock != nil && !o.preview {
-		fmt.Fprintln(u.s.Out, `The bucket has object lock; "ozone admin locks list" shows who has locked versions.`)
+		fmt.Fprintln(u.s.Out, locksHint)
 	}
 	return nil
+}
+
+const locksHint = `An undo does not take back changes of locks; "ozone admin locks list" shows who has made some.
+For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and repeat the undo if it has failed.`
+
+// compareWithDeleted names the settings in which the bucket differs from the deleted one whose objects it is to get.
+// An attacker may have created it, so a difference is an error unless the administrator keeps the settings.
+func (u *undo) compareWithDeleted(ctx context.Context) error {
+	found, err := u.store.UndoSettings(ctx, refOf(u.bucket), u.options, true)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(u.s.Out, "The present bucket was created %s by %s.\n", dayAndTime(u.bucket.Created, time.Now()),
+		cli.OneLine(cmp.Or(found.CreatedBy, "-")))
+	if len(found.Differing) == 0 {
+		return nil
+	}
+	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
+	if u.keepSettings {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, add "+
+		"--keep-settings; otherwise delete the present bucket first, or use: %s", u.undeleteCommand())
 }
 
 // countSetting adds the result of a step, and returns it in words.
@@ -82,26 +102,6 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 		return "would be taken back"
 	}
 	return "is taken back"
-}
-
-// releaseLocks releases what the access keys that have changed the bucket's object lock since the moment have locked
-// since then, if the undo is exact.
-func (u *undo) releaseLocks(ctx context.Context, plan *ompb.SettingsUndo, o *outcome) {
-	if len(plan.Lockers) == 0 || !u.options.Exact || !u.options.Until.IsZero() || u.whySettingsStay() != "" {
-		return
-	}
-	options := client.ReleaseOptions{Names: plan.Lockers, AfterIndex: plan.AtIndex, DryRun: o.preview}
-	done, err := u.store.ReleaseLocks(ctx, refOf(u.bucket), options)
-	o.settingFailure = cmp.Or(o.settingFailure, err)
-	verb := "Released"
-	if o.preview {
-		verb = "Would release"
-	}
-	for _, n := range done.Counts {
-		o.settings++
-		fmt.Fprintf(u.s.Out, "%s what %s has locked since then: %s (%s). No undo locks them again.\n", verb,
-			cli.OneLine(strings.Join(plan.Lockers, " or ")), counted(n.Versions, "version"), humanize.IBytes(n.Bytes))
-	}
 }
 
 // settingIncidents returns an incident for each user who has changed settings of the bucket, the latest first.
@@ -125,6 +125,9 @@ func (u *undo) nameSettings(ctx context.Context) error {
 	for _, in := range all {
 		fmt.Fprintf(u.s.Out, "Since %s, %s. \"ozone undo\" can take that back.\n", dayAndTime(in.Began, time.Now()),
 			cli.OneLine(in.Description))
+	}
+	if u.bucket.ObjectLock != nil {
+		fmt.Fprintln(u.s.Out, locksHint)
 	}
 	return err
 }

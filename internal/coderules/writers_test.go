@@ -12,7 +12,8 @@ import (
 )
 
 // Versions change in one way: a handler describes edits, and the function change in om/state makes them. Only the
-// expiry of the history and the parts of uploads, which are no versions, have writers of their own.
+// expiry of the history, the release of its locks, and the parts of uploads, which are no versions, have writers of
+// their own.
 var (
 	changeFiles = []string{"om/state/change.go", "om/state/change_rows.go", "om/state/past_keep.go"}
 	pastFiles   = append([]string{"om/state/past_drop.go"}, changeFiles...)

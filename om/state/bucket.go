@@ -88,7 +88,7 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		return nil, err
 	}
 	b := &ompb.BucketInfo{
-		Id: c.nextIDs("bucket", 1), Volume: r.Volume, Name: r.Bucket, Owner: owner,
+		Id: c.nextIDs("bucket", 1), Volume: r.Volume, Name: r.Bucket, Owner: owner, CreatedBy: c.actor(),
 		CreatedNs: c.now(), ModifiedNs: c.now(), Replication: r.Replication, Location: r.Location,
 		S3: r.S3 || c.s3NameAvailable(r.Bucket), Acl: r.Acl, ObjectOwnership: r.ObjectOwnership, Scheme: r.Scheme,
 	}

@@ -26,7 +26,7 @@ var changes = newHandlers(
 	inBucket((*call).setKeyTags),
 	inBucket((*call).setKeyACL),
 	inBucket((*call).setKeyLock),
-	inBucket((*call).replaceLocks),
+	handle((*call).replaceLocks),
 	handle((*call).forgetEvents),
 
 	// Replication to other stores

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -58,45 +57,42 @@ func checkProtection(b *ompb.BucketInfo, k *ompb.KeyInfo, now int64) error {
 	return checkACL(k.Acl)
 }
 
-// retentionFor returns the retention of a new version: the requested one, or the default of the
-// bucket, counted from now.
-func retentionFor(b *ompb.BucketInfo, asked *ompb.Retention, now int64) *ompb.Retention {
-	if asked.GetMode() != "" {
-		return asked
-	}
-	return b.ObjectLock.RetentionFrom(now)
-}
-
-// maxLockChanges limits the row of a version, which has all changes of its locks during the last day.
-const maxLockChanges = 50
-
 func (c *call) changeLock(v *ompb.KeyInfo, change *ompb.LockChange) {
 	change.By = c.newAuthor()
 	v.AddLockChange(change, c.earliest()-int64(Guarded))
 }
 
-// noteFirstLocks records who locks a new version. The locks that an undo brings back keep their authors.
+// noteFirstLocks records who locks a new version. The locks that an undo brings back keep their authors. The lack
+// of a default is recorded too, because a stolen key may have removed the default.
 func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	retention, held := v.Retention, v.LegalHold
+	first := b.ObjectLock != nil && !v.DeleteMarker && len(v.LockChanges) == 0
 	if v.SetLocks(v.LockChanges); held != v.LegalHold {
 		c.changeLock(v, &ompb.LockChange{LegalHold: new(held)})
 	}
-	if retention != v.Retention && !proto.Equal(retention, v.Retention) {
+	if first || (retention != v.Retention && !proto.Equal(retention, v.Retention)) {
 		change := &ompb.LockChange{Retention: retention}
 		c.changeLock(v, change)
-		if proto.Equal(retention, retentionFor(b, nil, c.latest())) ||
-			proto.Equal(retention, retentionFor(b, nil, v.ModifiedNs)) {
+		if retention == nil || proto.Equal(retention, b.ObjectLock.RetentionFrom(c.latest())) ||
+			proto.Equal(retention, b.ObjectLock.RetentionFrom(v.ModifiedNs)) {
 			change.DefaultAt = change.By.Position
 		}
 	}
 }
 
 // replaceLocks carries out a release that package takeback has planned.
-func (c *call) replaceLocks(b *ompb.BucketInfo, r *ompb.ReplaceLocks) (*ompb.Response, error) {
+func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
+	if r.Ref == nil {
+		return nil, c.replacePastLocks(r.Versions)
+	}
+	b, err := c.sharedBucket(r.Ref, "")
+	if err != nil {
+		return nil, err
+	}
 	var edits []edit
 	for _, version := range r.Versions {
 		old := c.find(b, version.Key, version.VersionId)
-		if old == nil || !slices.EqualFunc(old.LockChanges, version.Found, (*ompb.LockChange).Equal) {
+		if !version.Matches(old) {
 			return nil, ozerr.New(ozerr.PreconditionFailed, "key %q has changed meanwhile: try again", version.Key)
 		}
 		v := proto.CloneOf(old)
@@ -129,7 +125,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
 	}
-	if len(v.LockChanges) > maxLockChanges {
+	if v.HasTooManyLockChanges(c.actor(), c.req.AccessKey) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the locks of the version have changed too often within a day")
 	}
 	return c.changeKey(b, c.cause(), edit{old: old, new: v, bypass: r.BypassGovernance})

@@ -227,3 +227,18 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 	out.Objects, out.Bytes, out.FreedBytes = out.Objects+1, out.Bytes+v.Size, c.freed
 	return true
 }
+
+// replacePastLocks releases locks in the history, so that no undo brings them back.
+func (c *call) replacePastLocks(versions []*ompb.ReplaceLocks_Version) error {
+	past := make([]*ompb.KeyInfo, len(versions))
+	for i, version := range versions {
+		if past[i] = table.Past.Brief(c.tx, version.PastRow); !version.Matches(past[i]) {
+			return ozerr.New(ozerr.PreconditionFailed, "the history of key %q has changed: try again", version.Key)
+		}
+	}
+	for i, version := range versions {
+		past[i].SetLocks(version.Left)
+		table.Past.Change(c.tx, version.PastRow, past[i])
+	}
+	return nil
+}

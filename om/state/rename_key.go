@@ -57,7 +57,7 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 	renamed := asNewVersion(proto.CloneOf(k))
 	renamed.Key, renamed.Origin = r.To, 0
 	renamed.SetLocks(nil)
-	renamed.Retention = retentionFor(b, nil, c.latest())
+	renamed.Retention = b.ObjectLock.RetentionFrom(c.latest())
 	deletion := edit{old: k, event: notification.RemovedDelete}
 	if b.Versioning != "" {
 		deletion = c.addNewest(b, c.newMarker(r.Key), notification.RemovedMarker)

@@ -43,17 +43,16 @@ func (c *call) newAuthor() *ompb.Author {
 	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, TimeNs: c.earliest(), Position: at}
 }
 
-// withoutLaterDefault returns b without its default retention if the bucket had another one at a raft index.
-func (c *call) withoutLaterDefault(b *ompb.BucketInfo, index uint64) *ompb.BucketInfo {
-	if index == 0 || b.ObjectLock.GetMode() == "" {
-		return b
+// defaultSince returns the default retention of b, or nil if the bucket had another one at a raft index.
+func (c *call) defaultSince(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
+	if b.ObjectLock.GetMode() == "" {
+		return nil
 	}
 	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(b.Id, ompb.SettingObjectLock))
 	defer it.Close()
 	if it.Seek(table.PastKey(b.Id, ompb.SettingObjectLock, index+1, 0)) &&
 		!proto.Equal(table.SettingChanges.Decode(it).Before.GetProperty().GetObjectLock(), b.ObjectLock) {
-		b = proto.CloneOf(b)
-		b.ObjectLock = &ompb.ObjectLock{}
+		return nil
 	}
-	return b
+	return b.ObjectLock
 }

@@ -250,20 +250,23 @@ func TestUndoWithoutAWindow(t *testing.T) {
 	m.wantKeys("bkt", atSnapshot("present"), "k 2", "new 3")
 }
 
-// A default that is younger than the moment may be the work of an attacker.
+// A default that is younger than the version may be the work of an attacker.
 func TestUndoGivesACopyTheDefaultRetention(t *testing.T) {
 	for _, younger := range []bool{false, true} {
 		m := undoMachine(t)
 		m.must(setVersions("bkt", enabled))
 		m.put("bkt", "k", 1)
-		at := m.thisState()
 		m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{Mode: governance, Days: 1}}}))
+		size := uint64(1)
 		if !younger {
-			at = m.thisState()
+			size = 3
+			m.put("bkt", "k", size)
+			m.now += int64(48 * time.Hour) // its retention ends
 		}
+		at := m.thisState()
 		m.put("bkt", "k", 2)
 		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
-		if k := m.must(get("bkt", "k")).GetKey().Key; k.Size != 1 || (k.Retention.GetUntilNs() <= m.now) != younger {
+		if k := m.must(get("bkt", "k")).GetKey().Key; k.Size != size || (k.Retention.GetUntilNs() <= m.now) != younger {
 			t.Errorf("younger: %t, %v", younger, k)
 		}
 	}

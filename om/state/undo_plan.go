@@ -228,7 +228,7 @@ func (k keyUndo) addMissing(current *ompb.UndoStep) {
 func (k keyUndo) addStep(step *ompb.UndoStep) {
 	k.plan.Steps = append(k.plan.Steps, step)
 	r, v := step.Restore, step.Version
-	r.MomentIndex, v.LockChanges = k.at, nil // these can be many
+	v.LockChanges = nil // these can be many
 	k.limit.count(v.Meta, v.Acl)
 	if k.source.Versioning == "" || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 || r.Resend {
 		return

@@ -25,7 +25,7 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	for _, k := range r.Keys {
 		c.moved = 0
 		if !errors.Is(err, ozerr.Unavailable) {
-			err = c.restore(c.withoutLaterDefault(b, k.MomentIndex), k)
+			err = c.restore(b, k)
 		}
 		if len(out.Errors) == 0 && errors.Is(err, ozerr.Unavailable) {
 			return nil, err
@@ -129,7 +129,7 @@ func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []ed
 }
 
 // restoredCopy turns a past version into a new one. If renewed is set, it gets the present date. Like any new version,
-// it gets the default retention of the bucket if it has none.
+// it gets the default retention of the bucket if it has none, but not a default that an attacker may have set since.
 func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
 	imported, replicated := v.Imported, v.Replicated
 	if v = asNewVersion(v); renewed {
@@ -138,7 +138,7 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 		v.Imported, v.Replicated = imported, replicated
 	}
 	if !retains(v.Retention, c.latest()) {
-		v.Retention = retentionFor(b, nil, c.latest())
+		v.Retention = c.defaultSince(b, v.WrittenIndex).RetentionFrom(c.latest())
 	}
 	return v
 }

@@ -34,8 +34,8 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) error {
 	}
 	v.CreatedNs = cmp.Or(date, c.now())
 	v.ModifiedNs, v.Imported, v.Replicated = v.CreatedNs, v.Imported || date != 0, c.req.Replicated
-	if !v.DeleteMarker {
-		v.Retention = retentionFor(b, v.Retention, cmp.Or(date, c.latest()))
+	if !v.DeleteMarker && v.Retention.GetMode() == "" {
+		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(date, c.latest()))
 	}
 	if w.condition != nil {
 		if err := checkCondition(w.condition, c.briefCurrent(b, v.Key)); err != nil {

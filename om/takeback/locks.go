@@ -49,14 +49,21 @@ func (s *Service) checkMayRelease() error {
 // ReleaseLocks answers that request.
 func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.ReleasedLocks, error) {
 	op := req.GetReleaseLocks()
-	if err := s.checkMayRelease(); err != nil && len(op.Names) > 0 {
-		s.audit(req, "ReleaseLocks", op.Ref).Strs("locked_by", op.Names).Str("decision", "denied").Msg("audit")
-		return nil, err
+	r := &release{request: op, now: s.Now().Latest, result: &ompb.ReleasedLocks{}, replace: &ompb.ReplaceLocks{}}
+	audit := func(decision string, names []string) {
+		s.audit(req, "ReleaseLocks", op.Ref).Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
+			Strs("names", names).Str("decision", decision).Msg("audit")
 	}
-	r := &release{
-		request: op, now: s.Now().Latest, result: &ompb.ReleasedLocks{}, replace: &ompb.ReplaceLocks{Ref: op.Ref},
+	err := s.checkMayRelease()
+	switch {
+	case err != nil && !r.onlyCounts():
+		audit("denied", nil)
+	case op.DeletedId != 0:
+		err = s.inDeletedBucket(op.DeletedId, r.plan)
+	default:
+		err = s.inBucket(op.Ref, r.plan)
 	}
-	if err := s.inBucket(op.Ref, r.plan); err != nil || op.DryRun || len(r.replace.Versions) == 0 {
+	if err != nil || op.DryRun || len(r.replace.Versions) == 0 {
 		return r.result, err
 	}
 	var names []string
@@ -64,8 +71,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 		names = append(names, v.Key+"?versionId="+v.VersionId)
 	}
 	// The record comes first, so that no crash leaves a release without one.
-	s.audit(req, "ReleaseLocks", op.Ref).Strs("locked_by", op.Names).Strs("names", names).
-		Str("decision", "allowed").Msg("audit")
+	audit("allowed", names)
 	return r.result, s.change(ctx, req, r.replace)
 }
 
@@ -73,43 +79,86 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 // age of that change is unknown.
 func (r *release) isRecent(by *ompb.Author) bool {
 	since := max(r.request.SinceNs, r.now.Add(-state.Guarded).UnixNano())
-	return by.Index() > r.request.AfterIndex && since <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
+	return since <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
 }
 
+func (r *release) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }
+
+// selects reports whether a change is released. Users choose the names of their access keys, so such a name is never
+// compared with that of a user.
 func (r *release) selects(by *ompb.Author) bool {
-	names := r.request.Names
-	return r.isRecent(by) &&
-		(slices.Contains(names, userOf(by)) || (by.AccessKey != "" && slices.Contains(names, by.AccessKey)))
+	if r.request.AccessKey != "" {
+		return r.isRecent(by) && by.AccessKey == r.request.AccessKey
+	}
+	return r.isRecent(by) && userOf(by) == r.request.User
 }
 
 func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
-	var first *ompb.SettingChange
-	for _, change := range changesOf(tx, b.Id, ompb.SettingObjectLock, r.request.AfterIndex) {
-		if first = cmp.Or(first, change); change.ByUndo || !r.selects(change.By) {
-			first = nil
-		}
-		r.defaults = append(r.defaults, defaultChange{change.By.Position, first})
+	if b.ObjectLock != nil {
+		r.readDefaults(tx, b)
+	} else if !hasChanged(tx, b.Id, ompb.SettingObjectLock) {
+		return nil // nobody could change a lock during the last day
 	}
-	r.result.DefaultRemains = first != nil && b.ObjectLock.GetMode() != ""
-	r.result.Next = visitPage(tx, b.Id, r.request.From, func(v *ompb.KeyInfo) bool {
-		if len(r.request.Names) == 0 {
-			r.countByAuthor(v)
-		} else if left := r.leftOf(v); !slices.EqualFunc(left, v.LockChanges, (*ompb.LockChange).Equal) {
-			version := &ompb.ReplaceLocks_Version{
-				Key: v.Key, VersionId: cmp.Or(v.VersionId, "null"), Found: v.LockChanges, Left: left,
-			}
-			r.replace.Versions, r.bytes = append(r.replace.Versions, version), r.bytes+proto.Size(version)
-			r.result.Add(&ompb.ReleasedLocks_Count{Versions: 1, Bytes: v.Size})
+	r.result.Next = visitPage(tx, b.Id, r.request.From, func(v *ompb.KeyInfo, pastRow []byte) bool {
+		if r.onlyCounts() {
+			r.countByAuthor(v, pastRow)
+		} else {
+			r.addVersion(v, pastRow)
 		}
 		return max(len(r.replace.Versions), len(r.result.Counts)) < maxReleased && r.bytes < maxBytes
 	})
 	return nil
 }
 
-// leftOf returns the changes of the locks of v as they would be without the selected access keys.
+func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
+	var first *ompb.SettingChange
+	for _, change := range changesOf(tx, b.Id, ompb.SettingObjectLock, 0) {
+		if first = cmp.Or(first, change); change.ByUndo || !r.selects(change.By) {
+			first = nil
+		}
+		r.defaults = append(r.defaults, defaultChange{change.By.Position, first})
+	}
+	earlier := cmp.Or(first.GetBefore().GetProperty().GetObjectLock(), &ompb.ObjectLock{})
+	r.result.DefaultRemains = first != nil && !proto.Equal(earlier, b.ObjectLock)
+}
+
+// addVersion adds v to the page if the release changes its locks.
+func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
+	left := r.leftOf(v)
+	if slices.EqualFunc(left, v.LockChanges, (*ompb.LockChange).Equal) {
+		return
+	}
+	if pastRow == nil {
+		r.replace.Ref = r.request.Ref
+	}
+	version := &ompb.ReplaceLocks_Version{
+		Key: v.Key, VersionId: cmp.Or(v.VersionId, "null"), PastRow: pastRow, Found: v.LockChanges, Left: left,
+	}
+	r.replace.Versions, r.bytes = append(r.replace.Versions, version), r.bytes+proto.Size(version)
+	r.result.Add(countOf(v, pastRow))
+}
+
+func countOf(v *ompb.KeyInfo, pastRow []byte) *ompb.ReleasedLocks_Count {
+	if pastRow != nil {
+		return &ompb.ReleasedLocks_Count{PastVersions: 1}
+	}
+	return &ompb.ReleasedLocks_Count{Versions: 1, Bytes: v.Size}
+}
+
+// locksAfter returns a version with the locks that follow from some changes.
+func locksAfter(changes []*ompb.LockChange) *ompb.KeyInfo {
+	v := &ompb.KeyInfo{}
+	v.SetLocks(changes)
+	return v
+}
+
+// leftOf returns the changes of the locks of v as they would be without the selected ones.
 func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
-	for _, change := range v.LockChanges {
-		if r.selects(change.By) {
+	for i, change := range v.LockChanges {
+		// An undo gives its copy the default only for lack of a retention, and the release may bring one back.
+		needless := len(change.DefaultAt) > 0 && len(left) < i &&
+			locksAfter(left).Retention.GetUntilNs() > r.now.UnixNano()
+		if needless || r.selects(change.By) {
 			continue
 		}
 		earlier, _ := slices.BinarySearchFunc(r.defaults, change.DefaultAt, func(d defaultChange, at []byte) int {
@@ -126,38 +175,47 @@ func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 }
 
 // countByAuthor counts v once for each access key that has changed its locks.
-func (r *release) countByAuthor(v *ompb.KeyInfo) {
+func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
 	counted := map[[2]string]bool{}
 	for _, change := range v.LockChanges {
+		if len(change.DefaultAt) > 0 && change.Retention == nil {
+			continue // the bucket had no default
+		}
 		user, key := userOf(change.By), change.By.AccessKey
 		if both := [2]string{user, key}; r.isRecent(change.By) && !counted[both] {
 			counted[both] = true
-			r.result.Add(&ompb.ReleasedLocks_Count{User: user, AccessKey: key, Versions: 1, Bytes: v.Size})
+			count := countOf(v, pastRow)
+			count.User, count.AccessKey = user, key
+			r.result.Add(count)
 		}
 	}
 }
 
-// visitPage calls visit for the versions of a bucket until it returns false, or the page ends. It returns where the
-// next page begins, which is the number of a table and the end of a row key, or nil after the last version.
-func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(*ompb.KeyInfo) bool) (next []byte) {
+// visitPage calls visit for the versions and past versions of a bucket until it returns false, or the page ends. A page
+// stays within one table. visitPage returns where the next page begins, which is the number of a table and the end of a
+// row key, or nil after the last version.
+func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(v *ompb.KeyInfo, pastRow []byte) bool) []byte {
 	if len(from) == 0 {
 		from = []byte{0}
 	}
-	rows := table.Keys // first, because clients move versions from there to the other table
-	if from[0] > 0 {
-		rows = table.Versions
-	}
+	const past = 2
+	tables := []table.KeyTable{table.Keys, table.Versions, table.Past} // in the order in which clients move versions
+	rows := tables[min(from[0], past)]
 	it := rows.Iter(tx, table.U64(bucket))
 	defer it.Close()
 	examined := 0
 	for ok := it.Seek(append(table.U64(bucket), from[1:]...)); ok; ok = it.Next() {
 		v := rows.Brief(tx, it.Key()) // nil after an error of the storage
-		if examined++; v == nil || !visit(v) || examined == maxExamined {
+		var pastRow []byte
+		if from[0] >= past {
+			pastRow = bytes.Clone(it.Key())
+		}
+		if examined++; v == nil || !visit(v, pastRow) || examined == maxExamined {
 			return slices.Concat(from[:1], it.Key()[8:], []byte{0})
 		}
 	}
-	if from[0] == 0 {
-		return []byte{1}
+	if from[0] < past {
+		return []byte{from[0] + 1}
 	}
 	return nil
 }
@@ -165,15 +223,27 @@ func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(*ompb.KeyIn
 // searchTime is how long an undo searches a bucket for locked versions. It must end before its request does.
 const searchTime = 10 * time.Second
 
-// checkNothingLocked returns an error unless no version of a bucket is locked. A lock that is added meanwhile holds
-// even without object lock.
+// mayBeLocked reports whether v is locked at a time, or was locked before a change that can still be released.
+func mayBeLocked(v *ompb.KeyInfo, now int64) bool {
+	isLocked := func(v *ompb.KeyInfo) bool { return v.LegalHold || v.Retention.GetUntilNs() > now }
+	for i, change := range v.LockChanges {
+		if change.By.TimeNs >= now-int64(state.Guarded) && isLocked(locksAfter(v.LockChanges[:i])) {
+			return true
+		}
+	}
+	return isLocked(v)
+}
+
+// checkNothingLocked returns an error if a version of a bucket is locked, or if an undo or a release can bring a lock
+// back. A lock that is added meanwhile holds even without object lock.
 func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
 	var from []byte
 	for began, now := time.Now(), s.Now().Earliest.UnixNano(); time.Since(began) < searchTime; {
 		err := s.inBucket(ref, func(tx *table.Txn, b *ompb.BucketInfo) (locked error) {
-			from = visitPage(tx, b.Id, from, func(v *ompb.KeyInfo) bool {
-				if v.LegalHold || v.Retention.GetUntilNs() > now {
-					locked = ozerr.New(ozerr.KeyLocked, "it stays on without a default, because %q is locked", v.Key)
+			from = visitPage(tx, b.Id, from, func(v *ompb.KeyInfo, _ []byte) bool {
+				if mayBeLocked(v, now) {
+					locked = ozerr.New(ozerr.KeyLocked,
+						"it stays on without a default, because %q is locked, or was locked recently", v.Key)
 				}
 				return locked == nil
 			})

@@ -26,10 +26,10 @@ const (
 // settingsPlan is what an undo does to the settings of a bucket.
 type settingsPlan struct {
 	*ompb.SettingsUndo
-	request *ompb.UndoSettings
-	bucket  *ompb.BucketInfo
-	until   uint64
-	steps   []step
+	request   *ompb.UndoSettings
+	bucket    *ompb.BucketInfo
+	at, until uint64 // raft indexes
+	steps     []step
 }
 
 // step gives one setting an earlier value.
@@ -38,12 +38,17 @@ type step struct {
 	from, to *ompb.Setting
 }
 
-func (s step) suspendsVersioning() bool { return s.to.GetProperty().GetVersioning() == "Suspended" }
+func (s step) suspendsVersioning() bool {
+	return s.Setting == ompb.SettingVersioning && s.to.GetProperty().GetVersioning() != "Enabled"
+}
 
 // UndoSettings answers that request. If one setting cannot be undone, its step has the error, and the others follow.
 func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
 	r := req.GetUndoSettings()
 	p := &settingsPlan{SettingsUndo: &ompb.SettingsUndo{}, request: r}
+	if r.DeletedId != 0 {
+		return p.SettingsUndo, s.inBucket(r.Ref, p.addDifferences)
+	}
 	if r.At == nil {
 		return p.SettingsUndo, s.inBucket(r.Ref, p.addUsers)
 	}
@@ -61,6 +66,23 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 		p.AfterIndex = tx.Index()
 		return nil
 	})
+}
+
+// addDifferences compares b with a deleted bucket. Earlier values count too, because an attacker can give the old
+// bucket the settings of the new one before deleting it.
+func (p *settingsPlan) addDifferences(tx *table.Txn, b *ompb.BucketInfo) error {
+	deleted, err := deletedBucket(tx, p.request.DeletedId)
+	if err != nil {
+		return err
+	}
+	p.CreatedBy = b.CreatedBy
+	for _, name := range ompb.SettingNames() {
+		same := proto.Equal(state.Setting(tx, b, name), state.Setting(tx, deleted, name))
+		if !same || hasChanged(tx, deleted.Id, name) {
+			p.Differing = append(p.Differing, name)
+		}
+	}
+	return nil
 }
 
 // addUsers lists who has changed which settings, the earliest first.
@@ -96,9 +118,9 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 		return ozerr.FromProto(resp.Error)
 	}
 	p.bucket, p.BeforeIndex = b, tx.Index()
-	p.AtIndex, p.until = resp.GetUndoPlan().AtIndex, resp.GetUndoPlan().UntilIndex
+	p.at, p.until = resp.GetUndoPlan().AtIndex, resp.GetUndoPlan().UntilIndex
 	if oldest := table.ClusterHistory.Get(tx, nil).GetOldestNs(); oldest > b.CreatedNs &&
-		(p.AtIndex < state.IndexAt(tx, oldest) || cmp.Or(r.At.GetTimeNs(), oldest) < oldest) {
+		(p.at < state.IndexAt(tx, oldest) || cmp.Or(r.At.GetTimeNs(), oldest) < oldest) {
 		p.KnownFromNs = oldest
 	}
 	var last []step // object lock and rules of replication prevent the suspension of versioning
@@ -120,7 +142,7 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
 	found, shared := false, false
-	for _, change := range changesOf(tx, p.bucket.Id, name, p.AtIndex) {
+	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		user := userOf(change.By)
 		ofUser := cmp.Or(p.request.By, user) == user
 		selected := ofUser && change.By.Index() <= p.until
@@ -128,13 +150,12 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.TimeNs, nil, selected
 		}
 		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !ofUser && !change.ByUndo)
-		if selected && name == ompb.SettingObjectLock && !change.ByUndo {
-			p.Lockers = addName(p.Lockers, cmp.Or(change.By.AccessKey, user), maxUsers)
-		}
 	}
 	switch at, unlocks := p.request.At.GetTimeNs(), s.to.GetProperty().GetNoObjectLock(); {
 	case at != 0 && at < p.bucket.CreatedNs:
 		s.Stays = "the bucket did not exist at that moment"
+	case s.suspendsVersioning() && p.bucket.Versioning == "Suspended":
+		s.Stays = "it is suspended, and cannot be turned off entirely"
 	case !found:
 		s.Stays = "only an undo without --by and --until takes it back"
 	case shared:
@@ -164,6 +185,9 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 		return s.restoreTargets(ctx, req, step.from.GetTargets().Targets, to.Targets.Targets)
 	}
 	property := step.to.GetProperty()
+	if step.suspendsVersioning() {
+		property.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
+	}
 	if property.Ref = ref; property.GetNoObjectLock() {
 		if err := cmp.Or(s.change(ctx, req, withoutDefault(ref)), s.checkMayRelease()); err != nil {
 			return err

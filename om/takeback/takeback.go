@@ -41,6 +41,24 @@ func (s *Service) inBucket(ref *ompb.BucketRef, read func(*table.Txn, *ompb.Buck
 	})
 }
 
+// inDeletedBucket calls read with the tables and the deleted bucket that has an id.
+func (s *Service) inDeletedBucket(id uint64, read func(*table.Txn, *ompb.BucketInfo) error) error {
+	return s.View(func(tx *table.Txn) error {
+		b, err := deletedBucket(tx, id)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(read(tx, b), tx.Err())
+	})
+}
+
+func deletedBucket(tx *table.Txn, id uint64) (*ompb.BucketInfo, error) {
+	if b := table.Histories.Get(tx, table.U64(id)).GetDeleted(); b != nil || tx.Err() != nil {
+		return b, tx.Err()
+	}
+	return nil, ozerr.New(ozerr.BucketNotFound, "there is no deleted bucket with the id %d", id)
+}
+
 // change makes a change for the sender of a request.
 func (s *Service) change(ctx context.Context, of *ompb.Request, op proto.Message) error {
 	req := ompb.New(op)
@@ -62,6 +80,13 @@ func (s *Service) audit(req *ompb.Request, op string, ref *ompb.BucketRef) *zero
 // changesOf returns the changes of a setting after a raft index, the oldest first.
 func changesOf(tx *table.Txn, bucket uint64, name string, after uint64) iter.Seq2[[]byte, *ompb.SettingChange] {
 	return table.SettingChanges.Scan(tx, table.VersionsKey(bucket, name), table.PastKey(bucket, name, after+1, 0))
+}
+
+// hasChanged reports whether the history has a change of a setting.
+func hasChanged(tx *table.Txn, bucket uint64, name string) bool {
+	it := table.SettingChanges.Iter(tx, table.VersionsKey(bucket, name))
+	defer it.Close()
+	return it.Seek(nil)
 }
 
 func userOf(a *ompb.Author) string { return cmp.Or(a.User, identity.Anonymous) }

@@ -1,11 +1,16 @@
 package takeback
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -18,7 +23,7 @@ func TestOnlyTheLastDayIsReleased(t *testing.T) {
 		retention := &ompb.Retention{Mode: "COMPLIANCE", UntilNs: int64(i)}
 		v.AddLockChange(&ompb.LockChange{By: by, Retention: retention}, now.Add(-state.Guarded).UnixNano())
 	}
-	r := &release{request: &ompb.ReleaseLocks{Names: []string{"app"}}, now: now.Add(-30 * time.Hour)}
+	r := &release{request: &ompb.ReleaseLocks{User: "app"}, now: now.Add(-30 * time.Hour)}
 	if left := r.leftOf(v); len(left) != 26 {
 		t.Errorf("%d changes from the future are left", len(left))
 	}
@@ -39,6 +44,52 @@ func TestFloodOfSettingsEnds(t *testing.T) {
 		req.User = "another"
 		if err := budgets.Charge(req, now, fullDisk); err != nil || accepted != want {
 			t.Errorf("%d changes are accepted, want %d; another user gets %v", accepted, want, err)
+		}
+	}
+}
+
+// withHeldVersion returns a service whose store has one version, which the access key "stolen" holds.
+func withHeldVersion(t *testing.T, ref *ompb.BucketRef) *Service {
+	db, err := table.Open(t.TempDir(), table.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx, now := db.Update(), time.Now()
+	t.Cleanup(func() {
+		tx.Discard()
+		if err := db.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	for i, req := range []*ompb.Request{
+		ompb.New(&ompb.CreateBucket{Volume: ref.Volume, Bucket: ref.Bucket, S3: true, ObjectLock: true}),
+		ompb.New(&ompb.CommitKey{Ref: ref, Key: "held", LegalHold: true}),
+	} {
+		req.User, req.AccessKey, req.TimeNs, req.Entropy = "app", "stolen", now.UnixNano(), make([]byte, 16)
+		if resp := state.Apply(tx, uint64(i+1), req); resp.Error != nil {
+			t.Fatal(resp.Error)
+		}
+	}
+	return &Service{
+		Now:  func() truetime.Reading { return truetime.Reading{Earliest: now, Latest: now} },
+		View: func(read func(*table.Txn) error) error { return read(tx) },
+	}
+}
+
+// The record is written at every log level, and also if the outcome of the release is unknown.
+func TestReleaseIsAudited(t *testing.T) {
+	ref := &ompb.BucketRef{Volume: "vol", Bucket: "photos"}
+	s, req := withHeldVersion(t, ref), ompb.New(&ompb.ReleaseLocks{Ref: ref, AccessKey: "stolen"})
+	req.User = "kim"
+	s.Write = func(context.Context, *ompb.Request) (*ompb.Response, error) { return nil, context.Canceled }
+	for may, texts := range map[bool][]string{true: {`"allowed"`, `"held?versionId=`}, false: {`"denied"`}} {
+		var log strings.Builder
+		s.MayRelease, s.Log = may, zerolog.New(&log).Level(zerolog.ErrorLevel)
+		_, err := s.ReleaseLocks(t.Context(), req)
+		for _, want := range append(texts, `"log":"audit"`, `"user":"kim"`, `"photos"`, `"locked_by_key":"stolen"`) {
+			if err == nil || !strings.Contains(log.String(), want) {
+				t.Errorf("the log lacks %s: %s (%v)", want, &log, err)
+			}
 		}
 	}
 }

@@ -48,6 +48,33 @@ func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 	v.SetLocks(kept)
 }
 
+// These limits keep the row of a version small. No key can use up the share of its user, and no user that of all.
+const (
+	maxLockChangesOfKey  = 50
+	maxLockChangesOfUser = 100
+	maxLockChanges       = 400
+)
+
+// HasTooManyLockChanges reports whether v exceeds one of the limits that apply to an access key of a user.
+func (v *KeyInfo) HasTooManyLockChanges(user, accessKey string) bool {
+	ofUser, ofKey := 0, 0
+	for _, change := range v.LockChanges {
+		if change.By.GetUser() != user {
+			continue
+		}
+		ofUser++
+		if change.By.GetAccessKey() == accessKey {
+			ofKey++
+		}
+	}
+	return ofKey > maxLockChangesOfKey || ofUser > maxLockChangesOfUser || len(v.LockChanges) > maxLockChanges
+}
+
+// Matches reports whether v, which may be nil, still has the changes for which the replacement was planned.
+func (r *ReplaceLocks_Version) Matches(v *KeyInfo) bool {
+	return v != nil && slices.EqualFunc(v.LockChanges, r.Found, (*LockChange).Equal)
+}
+
 func (l *LockChange) isOfSameLock(other *LockChange) bool {
 	return (l.LegalHold == nil) == (other.LegalHold == nil)
 }
@@ -60,6 +87,7 @@ func (r *ReleasedLocks) Add(more *ReleasedLocks_Count) {
 	for _, n := range r.Counts {
 		if n.User == more.User && n.AccessKey == more.AccessKey {
 			n.Versions, n.Bytes = n.Versions+more.Versions, n.Bytes+more.Bytes
+			n.PastVersions += more.PastVersions
 			return
 		}
 	}

@@ -3770,8 +3770,9 @@ type BucketInfo struct {
 	// The scheme of erasure coding that was chosen for its data: "none", "auto" or a name such as
 	// "rs-4-2-1024k". "": the default of the cluster. Data are always written with `replication` first.
 	Scheme        string       `protobuf:"bytes,200,opt,name=scheme,proto3" json:"scheme,omitempty"`
-	History       *HistoryInfo `protobuf:"bytes,220,opt,name=history,proto3" json:"history,omitempty"` // only in responses to GetBucket, ListBuckets, ListDeletedBuckets and UndeleteBucket
-	Fork          *Fork        `protobuf:"bytes,221,opt,name=fork,proto3" json:"fork,omitempty"`       // set while the bucket is a fork whose keys are still being copied
+	History       *HistoryInfo `protobuf:"bytes,220,opt,name=history,proto3" json:"history,omitempty"`                      // only in responses to GetBucket, ListBuckets, ListDeletedBuckets and UndeleteBucket
+	Fork          *Fork        `protobuf:"bytes,221,opt,name=fork,proto3" json:"fork,omitempty"`                            // set while the bucket is a fork whose keys are still being copied
+	CreatedBy     string       `protobuf:"bytes,810,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"` // the actor (see Request)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3951,6 +3952,13 @@ func (x *BucketInfo) GetFork() *Fork {
 		return x.Fork
 	}
 	return nil
+}
+
+func (x *BucketInfo) GetCreatedBy() string {
+	if x != nil {
+		return x.CreatedBy
+	}
+	return ""
 }
 
 // Usage is the size of the objects in a bucket, in a volume or in the buckets of a user, with its
@@ -16525,7 +16533,6 @@ type KeyToRestore struct {
 	CopyOrder      []byte                 `protobuf:"bytes,7,opt,name=copy_order,json=copyOrder,proto3" json:"copy_order,omitempty"`           // with delete: the order of a copy from another store to remove; unless noncurrent, a delete marker replaces it
 	OnlyContent    bool                   `protobuf:"varint,8,opt,name=only_content,json=onlyContent,proto3" json:"only_content,omitempty"`    // a new version gets the content, and the past version itself returns in a later step
 	Resend         bool                   `protobuf:"varint,9,opt,name=resend,proto3" json:"resend,omitempty"`                                 // with delete: only send the removal of the past version to the targets of replication
-	MomentIndex    uint64                 `protobuf:"varint,810,opt,name=moment_index,json=momentIndex,proto3" json:"moment_index,omitempty"`  // a default retention that the bucket has got since then does not apply; 0: unset
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -16635,13 +16642,6 @@ func (x *KeyToRestore) GetResend() bool {
 		return x.Resend
 	}
 	return false
-}
-
-func (x *KeyToRestore) GetMomentIndex() uint64 {
-	if x != nil {
-		return x.MomentIndex
-	}
-	return 0
 }
 
 // RestoreKeys makes past versions current again, with their metadata, owners, ACLs, locks and
@@ -18551,6 +18551,7 @@ type UndoSettings struct {
 	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
 	Exact         bool                   `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
 	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DeletedId     uint64                 `protobuf:"varint,7,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // only name the settings in which this deleted bucket differs, or has differed in its history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18627,12 +18628,19 @@ func (x *UndoSettings) GetDryRun() bool {
 	return false
 }
 
+func (x *UndoSettings) GetDeletedId() uint64 {
+	if x != nil {
+		return x.DeletedId
+	}
+	return 0
+}
+
 type SettingsUndo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         []*SettingsUndo_Step   `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`     // for the settings that differ from those of the moment
-	Users         []*SettingsUndo_User   `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`     // only without UndoSettings.at; at most 100
-	Lockers       []string               `protobuf:"bytes,3,rep,name=lockers,proto3" json:"lockers,omitempty"` // the access keys of the selected changes of object lock
-	AtIndex       uint64                 `protobuf:"varint,4,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`
+	Steps         []*SettingsUndo_Step   `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                 // for the settings that differ from those of the moment
+	Users         []*SettingsUndo_User   `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`                                 // only without UndoSettings.at; at most 100
+	Differing     []string               `protobuf:"bytes,3,rep,name=differing,proto3" json:"differing,omitempty"`                         // only with UndoSettings.deleted_id
+	CreatedBy     string                 `protobuf:"bytes,4,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`        // likewise; as in BucketInfo
 	BeforeIndex   uint64                 `protobuf:"varint,5,opt,name=before_index,json=beforeIndex,proto3" json:"before_index,omitempty"` // the steps were carried out between these raft indexes
 	AfterIndex    uint64                 `protobuf:"varint,6,opt,name=after_index,json=afterIndex,proto3" json:"after_index,omitempty"`
 	KnownFromNs   int64                  `protobuf:"varint,7,opt,name=known_from_ns,json=knownFromNs,proto3" json:"known_from_ns,omitempty"` // set if the history of settings does not reach back to the moment
@@ -18684,18 +18692,18 @@ func (x *SettingsUndo) GetUsers() []*SettingsUndo_User {
 	return nil
 }
 
-func (x *SettingsUndo) GetLockers() []string {
+func (x *SettingsUndo) GetDiffering() []string {
 	if x != nil {
-		return x.Lockers
+		return x.Differing
 	}
 	return nil
 }
 
-func (x *SettingsUndo) GetAtIndex() uint64 {
+func (x *SettingsUndo) GetCreatedBy() string {
 	if x != nil {
-		return x.AtIndex
+		return x.CreatedBy
 	}
-	return 0
+	return ""
 }
 
 func (x *SettingsUndo) GetBeforeIndex() uint64 {
@@ -18788,13 +18796,15 @@ func (x *LockChange) GetDefaultAt() []byte {
 	return nil
 }
 
-// ReleaseLocks takes back what some access keys have done to the locks of a page of versions during the last day.
+// ReleaseLocks takes back what an access key or a user has done to the locks of a page of versions during the last day.
+// Without either, it only counts the versions, by access key.
 type ReleaseLocks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
-	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`                              // of access keys or users; none: only count, by access key
-	AfterIndex    uint64                 `protobuf:"varint,3,opt,name=after_index,json=afterIndex,proto3" json:"after_index,omitempty"` // only later changes
-	SinceNs       int64                  `protobuf:"varint,4,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`          // likewise
+	DeletedId     uint64                 `protobuf:"varint,7,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // of a deleted bucket; ref then only names it in the audit log
+	AccessKey     string                 `protobuf:"bytes,2,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
+	SinceNs       int64                  `protobuf:"varint,4,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"` // only later changes
 	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	From          []byte                 `protobuf:"bytes,6,opt,name=from,proto3" json:"from,omitempty"` // ReleasedLocks.next of the previous page
 	unknownFields protoimpl.UnknownFields
@@ -18838,18 +18848,25 @@ func (x *ReleaseLocks) GetRef() *BucketRef {
 	return nil
 }
 
-func (x *ReleaseLocks) GetNames() []string {
+func (x *ReleaseLocks) GetDeletedId() uint64 {
 	if x != nil {
-		return x.Names
-	}
-	return nil
-}
-
-func (x *ReleaseLocks) GetAfterIndex() uint64 {
-	if x != nil {
-		return x.AfterIndex
+		return x.DeletedId
 	}
 	return 0
+}
+
+func (x *ReleaseLocks) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *ReleaseLocks) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 func (x *ReleaseLocks) GetSinceNs() int64 {
@@ -18877,7 +18894,7 @@ type ReleasedLocks struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Counts         []*ReleasedLocks_Count `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
 	Next           []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                            // empty on the last page
-	DefaultRemains bool                   `protobuf:"varint,3,opt,name=default_remains,json=defaultRemains,proto3" json:"default_remains,omitempty"` // the default retention of the bucket is the work of one of the names
+	DefaultRemains bool                   `protobuf:"varint,3,opt,name=default_remains,json=defaultRemains,proto3" json:"default_remains,omitempty"` // the default retention of the bucket is the work of that access key or user
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -18937,8 +18954,7 @@ func (x *ReleasedLocks) GetDefaultRemains() bool {
 // PRECONDITION_FAILED if one of them has changed.
 type ReplaceLocks struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Ref           *BucketRef              `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
-	ExpectedOwner string                  `protobuf:"bytes,2,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
+	Ref           *BucketRef              `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"` // unset: all are past versions, maybe of a deleted bucket
 	Versions      []*ReplaceLocks_Version `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -18979,13 +18995,6 @@ func (x *ReplaceLocks) GetRef() *BucketRef {
 		return x.Ref
 	}
 	return nil
-}
-
-func (x *ReplaceLocks) GetExpectedOwner() string {
-	if x != nil {
-		return x.ExpectedOwner
-	}
-	return ""
 }
 
 func (x *ReplaceLocks) GetVersions() []*ReplaceLocks_Version {
@@ -19774,10 +19783,11 @@ func (x *SettingsUndo_User) GetSettings() []string {
 
 type ReleasedLocks_Count struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // "" if the request has names
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // "" unless the request only counts
 	AccessKey     string                 `protobuf:"bytes,2,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
 	Versions      uint64                 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	PastVersions  uint64                 `protobuf:"varint,5,opt,name=past_versions,json=pastVersions,proto3" json:"past_versions,omitempty"` // they are not part of versions and bytes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19840,12 +19850,20 @@ func (x *ReleasedLocks_Count) GetBytes() uint64 {
 	return 0
 }
 
+func (x *ReleasedLocks_Count) GetPastVersions() uint64 {
+	if x != nil {
+		return x.PastVersions
+	}
+	return 0
+}
+
 type ReplaceLocks_Version struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	VersionId     string                 `protobuf:"bytes,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	Found         []*LockChange          `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
 	Left          []*LockChange          `protobuf:"bytes,4,rep,name=left,proto3" json:"left,omitempty"`
+	PastRow       []byte                 `protobuf:"bytes,5,opt,name=past_row,json=pastRow,proto3" json:"past_row,omitempty"` // the row key of a past version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19904,6 +19922,13 @@ func (x *ReplaceLocks_Version) GetFound() []*LockChange {
 func (x *ReplaceLocks_Version) GetLeft() []*LockChange {
 	if x != nil {
 		return x.Left
+	}
+	return nil
+}
+
+func (x *ReplaceLocks_Version) GetPastRow() []byte {
+	if x != nil {
+		return x.PastRow
 	}
 	return nil
 }
@@ -20223,7 +20248,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xe4\x06\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x84\a\n" +
 	"\n" +
 	"BucketInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
@@ -20254,7 +20279,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05usage\x18\x14 \x01(\v2\x0f.ozone.om.UsageR\x05usage\x12\x17\n" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x120\n" +
 	"\ahistory\x18\xdc\x01 \x01(\v2\x15.ozone.om.HistoryInfoR\ahistory\x12#\n" +
-	"\x04fork\x18\xdd\x01 \x01(\v2\x0e.ozone.om.ForkR\x04fork\x1a<\n" +
+	"\x04fork\x18\xdd\x01 \x01(\v2\x0e.ozone.om.ForkR\x04fork\x12\x1e\n" +
+	"\n" +
+	"created_by\x18\xaa\x06 \x01(\tR\tcreatedBy\x1a<\n" +
 	"\x0eDocumentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"}\n" +
@@ -21490,7 +21517,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
 	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
-	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\x85\x03\n" +
+	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\xe1\x02\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -21506,8 +21533,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"copy_order\x18\a \x01(\fR\tcopyOrder\x12!\n" +
 	"\fonly_content\x18\b \x01(\bR\vonlyContent\x12\x16\n" +
-	"\x06resend\x18\t \x01(\bR\x06resend\x12\"\n" +
-	"\fmoment_index\x18\xaa\x06 \x01(\x04R\vmomentIndex\"\xb3\x01\n" +
+	"\x06resend\x18\t \x01(\bR\x06resend\"\xb3\x01\n" +
 	"\vRestoreKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12*\n" +
@@ -21654,19 +21680,22 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rSettingChange\x12 \n" +
 	"\x02by\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x02by\x12)\n" +
 	"\x06before\x18\x02 \x01(\v2\x11.ozone.om.SettingR\x06before\x12\x17\n" +
-	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\"\xb6\x01\n" +
+	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\"\xd5\x01\n" +
 	"\fUndoSettings\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1c\n" +
 	"\x02at\x18\x02 \x01(\v2\f.ozone.om.AtR\x02at\x12\"\n" +
 	"\x05until\x18\x03 \x01(\v2\f.ozone.om.AtR\x05until\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x14\n" +
 	"\x05exact\x18\x05 \x01(\bR\x05exact\x12\x17\n" +
-	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"\xf6\x03\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"deleted_id\x18\a \x01(\x04R\tdeletedId\"\xfe\x03\n" +
 	"\fSettingsUndo\x121\n" +
 	"\x05steps\x18\x01 \x03(\v2\x1b.ozone.om.SettingsUndo.StepR\x05steps\x121\n" +
-	"\x05users\x18\x02 \x03(\v2\x1b.ozone.om.SettingsUndo.UserR\x05users\x12\x18\n" +
-	"\alockers\x18\x03 \x03(\tR\alockers\x12\x19\n" +
-	"\bat_index\x18\x04 \x01(\x04R\aatIndex\x12!\n" +
+	"\x05users\x18\x02 \x03(\v2\x1b.ozone.om.SettingsUndo.UserR\x05users\x12\x1c\n" +
+	"\tdiffering\x18\x03 \x03(\tR\tdiffering\x12\x1d\n" +
+	"\n" +
+	"created_by\x18\x04 \x01(\tR\tcreatedBy\x12!\n" +
 	"\fbefore_index\x18\x05 \x01(\x04R\vbeforeIndex\x12\x1f\n" +
 	"\vafter_index\x18\x06 \x01(\x04R\n" +
 	"afterIndex\x12\"\n" +
@@ -21689,35 +21718,38 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tretention\x18\x03 \x01(\v2\x13.ozone.om.RetentionR\tretention\x12\x1d\n" +
 	"\n" +
 	"default_at\x18\x04 \x01(\fR\tdefaultAtB\r\n" +
-	"\v_legal_hold\"\xb4\x01\n" +
+	"\v_legal_hold\"\xcf\x01\n" +
 	"\fReleaseLocks\x12%\n" +
-	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
-	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1f\n" +
-	"\vafter_index\x18\x03 \x01(\x04R\n" +
-	"afterIndex\x12\x19\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
+	"\n" +
+	"deleted_id\x18\a \x01(\x04R\tdeletedId\x12\x1d\n" +
+	"\n" +
+	"access_key\x18\x02 \x01(\tR\taccessKey\x12\x12\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\x12\x19\n" +
 	"\bsince_ns\x18\x04 \x01(\x03R\asinceNs\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x12\n" +
-	"\x04from\x18\x06 \x01(\fR\x04from\"\xf1\x01\n" +
+	"\x04from\x18\x06 \x01(\fR\x04from\"\x97\x02\n" +
 	"\rReleasedLocks\x125\n" +
 	"\x06counts\x18\x01 \x03(\v2\x1d.ozone.om.ReleasedLocks.CountR\x06counts\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12'\n" +
-	"\x0fdefault_remains\x18\x03 \x01(\bR\x0edefaultRemains\x1al\n" +
+	"\x0fdefault_remains\x18\x03 \x01(\bR\x0edefaultRemains\x1a\x91\x01\n" +
 	"\x05Count\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
 	"\n" +
 	"access_key\x18\x02 \x01(\tR\taccessKey\x12\x1a\n" +
 	"\bversions\x18\x03 \x01(\x04R\bversions\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\"\xab\x02\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12#\n" +
+	"\rpast_versions\x18\x05 \x01(\x04R\fpastVersions\"\x9f\x02\n" +
 	"\fReplaceLocks\x12%\n" +
-	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
-	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12:\n" +
-	"\bversions\x18\x03 \x03(\v2\x1e.ozone.om.ReplaceLocks.VersionR\bversions\x1a\x90\x01\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12:\n" +
+	"\bversions\x18\x03 \x03(\v2\x1e.ozone.om.ReplaceLocks.VersionR\bversions\x1a\xab\x01\n" +
 	"\aVersion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x02 \x01(\tR\tversionId\x12*\n" +
 	"\x05found\x18\x03 \x03(\v2\x14.ozone.om.LockChangeR\x05found\x12(\n" +
-	"\x04left\x18\x04 \x03(\v2\x14.ozone.om.LockChangeR\x04left\"G\n" +
+	"\x04left\x18\x04 \x03(\v2\x14.ozone.om.LockChangeR\x04left\x12\x19\n" +
+	"\bpast_row\x18\x05 \x01(\fR\apastRow\"G\n" +
 	"\bCopyFork\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x99\x01\n" +

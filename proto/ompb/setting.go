@@ -30,7 +30,7 @@ func (b *BucketInfo) Property(name string, d *BucketDocument) *SetBucket {
 	var change isSetBucket_Change
 	switch name {
 	case SettingVersioning:
-		change = &SetBucket_Versioning{cmp.Or(b.Versioning, "Suspended")} // no request turns it off
+		change = &SetBucket_Versioning{b.Versioning} // om refuses "", because versioning cannot be turned off
 	case SettingObjectLock:
 		if change = (&SetBucket_ObjectLock{b.ObjectLock}); b.ObjectLock == nil {
 			change = &SetBucket_NoObjectLock{true}
