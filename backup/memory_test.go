@@ -75,6 +75,7 @@ type madeUpStore struct {
 	dir                   string
 	block                 []byte
 	before, blocks, index uint64
+	ahead                 time.Duration // of its clock
 }
 
 func (m *madeUpStore) Node(*commonpb.Node) client.Blocks { return m }
@@ -113,7 +114,7 @@ func (m *madeUpStore) part(req *ompb.GetBackup) (*ompb.BackupPart, error) {
 			return nil, err
 		}
 		first, crc := min(req.Have, 1)*m.before, crc32c.Units(nil, m.block, unit)[0]
-		h := ombackup.Header{Cluster: "c", Index: m.index, Term: 1, After: req.Have, Time: time.Now(), WithBlocks: true}
+		h := ombackup.Header{Cluster: "c", Index: m.index, Term: 1, After: req.Have, Time: time.Now().Add(m.ahead), WithBlocks: true}
 		err = ombackup.Write(file, h, func(w io.Writer) error {
 			err := ombackup.WriteBlocks(w, func(yield func(uint64, *ompb.ContainerBlock) bool) {
 				block := &ompb.ContainerBlock{Length: madeUpBlock, Crc32C: crc}
@@ -146,6 +147,8 @@ func (dir sparseBucket) RoundTrip(r *http.Request) (_ *http.Response, err error)
 		fmt.Fprint(w, "<LocationConstraint/>")
 	case query.Has("object-lock"):
 		w.WriteHeader(http.StatusNotFound)
+	case query.Has("list-type"):
+		fmt.Fprint(w, "<ListBucketResult/>")
 	case query.Has("versions"):
 		names, _ := filepath.Glob(path(query.Get("prefix")) + "*")
 		var list bytes.Buffer

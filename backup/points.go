@@ -5,6 +5,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path"
@@ -52,16 +53,17 @@ func stampIn(name string) stamp {
 
 // chain names a base and the points that continue it. Only one process writes to it.
 type chain struct {
-	recovery uint64 // of the store's metadata
-	start    stamp
-	parent   stamp // start of the chain from which the base has its old packs; "first" if there was none
+	recovery uint64 // of the store's metadata; all chains with the same recovery are a lineage
+	start    stamp  // later than that of the parent, so it is no true time after a clock has been ahead
+	parent   stamp  // start of the chain from which the base has its old packs; "first" if there was none
 }
 
 const noParent = "first"
 
 // Point is a moment of the store, as far as the name of its file tells.
 type Point struct {
-	Time   time.Time
+	Time   time.Time // by the clock of the writer, which may have been wrong
+	serial uint64    // orders the points of a lineage; see Writer.next
 	chain  chain
 	number int   // within the chain; the base is 0
 	size   int64 // of the file
@@ -69,8 +71,23 @@ type Point struct {
 
 // Name returns the name of the point's file.
 func (p Point) Name() string {
-	return fmt.Sprintf("%s%d-%s-%s/%06d-%s", pointsFolder, p.chain.recovery, p.chain.start, p.chain.parent, p.number,
-		stampOf(p.Time))
+	return fmt.Sprintf("%s%d-%s-%s/%06d-%d-%s", pointsFolder, p.chain.recovery, p.chain.start, p.chain.parent,
+		p.number, p.serial, stampOf(p.Time))
+}
+
+// ShortName returns the name by which users choose the point.
+func (p Point) ShortName() string {
+	sum := sha256.Sum256([]byte(p.Name()))
+	return fmt.Sprintf("%d-%x", p.serial, sum[:4])
+}
+
+// InFuture reports whether the point has a date that has not come yet.
+func (p Point) InFuture() bool { return time.Until(p.Time) > clockSkew }
+
+// comparePoints orders points by their lineages and serial numbers, whatever the clocks have said.
+func comparePoints(a, b Point) int {
+	return cmp.Or(cmp.Compare(a.chain.recovery, b.chain.recovery), cmp.Compare(a.serial, b.serial),
+		cmp.Compare(a.chain.start, b.chain.start), a.number-b.number)
 }
 
 // IsBase reports whether the point begins a chain.
@@ -87,7 +104,8 @@ func (p Point) Recovery() time.Time {
 func parsePoint(name string, size int64) (p Point, ok bool) {
 	var at stamp
 	fields := strings.NewReplacer("/", " ", "-", " ").Replace(strings.TrimPrefix(name, pointsFolder))
-	_, err := fmt.Sscanf(fields, "%d %s %s %d %s", &p.chain.recovery, &p.chain.start, &p.chain.parent, &p.number, &at)
+	_, err := fmt.Sscanf(fields, "%d %s %s %d %d %s", &p.chain.recovery, &p.chain.start, &p.chain.parent, &p.number,
+		&p.serial, &at)
 	p.Time, p.size = at.time(), size
 	return p, err == nil && p.Name() == name
 }
@@ -101,9 +119,7 @@ func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 			points = append(points, p)
 		}
 	}
-	slices.SortFunc(points, func(a, b Point) int {
-		return cmp.Or(cmp.Compare(a.chain.recovery, b.chain.recovery), a.Time.Compare(b.Time), a.number-b.number)
-	})
+	slices.SortFunc(points, comparePoints)
 	return points, err
 }
 
@@ -147,7 +163,11 @@ func Genuine(ctx context.Context, at *place.Place, points []Point) (_ []Point, j
 type Loaded struct {
 	Point
 	Files []*backuppb.Point // the base first
+	began time.Time         // the time of the base
 }
+
+// own returns the file of the point itself.
+func (l *Loaded) own() *backuppb.Point { return l.Files[len(l.Files)-1] }
 
 // Packs returns the packs that have the blocks of the point.
 func (l *Loaded) Packs() (packs []*backuppb.Pack) {
@@ -222,6 +242,7 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loade
 	for i, p := range points {
 		if files[i] != nil && p.number == len(l.Files) {
 			l.Point, l.Files = p, append(l.Files, files[i])
+			l.began = cmp.Or(l.began, p.Time)
 		}
 	}
 	if len(l.Files) > last.number {

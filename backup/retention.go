@@ -45,7 +45,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 	for _, p := range w.catalog.packs {
 		if dead := live[p] < p.Size; dead && purged {
 			p.DeadSinceNs = 1 // overdue, also if this round cannot replace it
-		} else if dead && p.DeadSinceNs == 0 {
+		} else if dead && (p.DeadSinceNs == 0 || p.DeadSinceNs > now.UnixNano()) {
 			p.DeadSinceNs = now.UnixNano()
 		}
 		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
@@ -116,8 +116,12 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 		clear(files)
 		return points, err
 	}
-	limit := stampOf(time.Now().Add(-w.keep))
-	if points, err = w.pruneChains(ctx, points, limit); err != nil {
+	oldest, err := w.oldestNeededBase(ctx, points)
+	if err != nil {
+		return nil, err
+	}
+	limit := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-w.keep)))
+	if points, err = w.pruneChains(ctx, points, oldest); err != nil {
 		return nil, err
 	}
 	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
@@ -149,19 +153,48 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 	return points, g.Wait()
 }
 
-// pruneChains deletes the chains that end before the last base from before a limit. It begins with the newest point
-// of each, so that what is left of a chain can be restored.
-func (w *Writer) pruneChains(ctx context.Context, points []Point, limit stamp) ([]Point, error) {
-	var base Point
-	for _, p := range slices.Backward(points) {
-		if p.IsBase() && p.chain.start < limit && p.chain.start <= w.last.chain.start && p.Time.After(base.Time) &&
-			w.decrypts(ctx, p) {
-			base = p
+// oldestNeededBase returns the last base that is older than points are kept, or the zero Point.
+func (w *Writer) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
+	points, _, err := Genuine(ctx, w.at, points)
+	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(w.knownSince), w.keep)) {
+		if p.IsBase() && time.Since(p.Time) > w.keep && p.chain.start <= w.last.chain.start && w.decrypts(ctx, p) {
+			return p, nil
 		}
 	}
+	return Point{}, err
+}
+
+// expired returns the points that are older than keep even if a clock has jumped. waited is how much time has
+// certainly passed since the last point.
+//
+// The age of a point is the sum of the gaps between the later ones. A running store leaves no gap of more than a third
+// of keep, and nothing tells a longer one from a jump. So the last long gap does not count. Each earlier one counts
+// as that third, so that a backup which is made only now and then is pruned too.
+func expired(points []Point, now time.Time, waited, keep time.Duration) []Point {
+	age, later := waited, now.Add(-waited)
+	var longGap time.Duration
+	for i, p := range slices.Backward(points) {
+		switch gap := later.Sub(p.Time); {
+		case gap > keep/3:
+			age, later, longGap = age+longGap, p.Time, keep/3
+		case gap > 0:
+			age, later = age+gap, p.Time
+		}
+		if age > keep {
+			return points[:i+1]
+		}
+	}
+	return nil
+}
+
+// pruneChains deletes the chains that end before a base. It begins with the newest point of each, so that what is left
+// of a chain can be restored.
+func (w *Writer) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
 	stays := map[chain]bool{w.last.chain: true}
 	for _, p := range points {
-		stays[p.chain] = stays[p.chain] || !p.Time.Before(base.Time)
+		// The original of a restored store, or a clone, may have written later than its place in the order says.
+		later := comparePoints(p, base) >= 0 || (p.Time.After(base.Time) && !p.InFuture())
+		stays[p.chain] = stays[p.chain] || later
 	}
 	for _, p := range slices.Backward(points) {
 		if !stays[p.chain] {

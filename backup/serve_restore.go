@@ -66,6 +66,7 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 func (s *Service) serveRestore(ctx context.Context) {
 	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
 	defer tried()
+	defer s.noteOffered()
 	if s.cfg.From == "" {
 		return
 	}
@@ -80,6 +81,7 @@ func (s *Service) serveRestore(ctx context.Context) {
 			}
 			if pause = watchEvery; !state.Lacking {
 				tried()
+				s.noteOffered()
 				continue
 			}
 		}
@@ -97,47 +99,82 @@ func (s *Service) serveRestore(ctx context.Context) {
 	}
 }
 
-// servePoint calls opened when reads are answered.
-func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, opened func()) error {
-	where, name := s.cfg.Place(s.cfg.From), restored.GetPoint()
+// AwaitOffer waits a few seconds at most until om knows where the backup is served, or does not need it. Before that,
+// the objects of a restored cluster cannot be read.
+func (s *Service) AwaitOffer() { ticks.Sleep(s.offered, 3*offerEvery) }
+
+// openSource opens the backup from which the store was restored.
+func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*place.Place, error) {
+	where := s.cfg.Place(s.cfg.From)
 	if ns := restored.GetAttackedNs(); ns != 0 {
 		where.Attacked = time.Unix(0, ns)
 	}
-	at, err := place.Open(ctx, where, false)
+	return place.Open(ctx, where, false)
+}
+
+// openPoint returns a datanode with the blocks of the restored point, which works until ctx ends.
+func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*datanode, error) {
+	at, err := s.openSource(ctx, restored)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	points, err := Points(ctx, at)
-	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == name })
+	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
 	if place.UnlessHidden(err) != nil || i < 0 {
-		return cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, name))
+		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, restored.GetPoint()))
 	}
 	point, err := load(ctx, at, points, points[i])
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return newDatanode(ctx, at, NewCatalog(point.Packs())), nil
+}
+
+// servePoint calls opened when reads need not wait any longer.
+func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, opened func()) error {
 	ctx, stop := context.WithCancel(ctx)
-	d := newDatanode(ctx, at, NewCatalog(point.Packs()))
-	defer d.wait()
 	defer stop()
 	address, closeServer, err := s.listen(ctx)
 	if err != nil {
 		return err
 	}
-	defer closeServer()
+	stopOffering := func() {}
+	if s.offered.Err() == nil { // reads wait for the first attempt, so they may come while the backup is being opened
+		stopOffering = ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, func() error { return nil }) })
+	}
+	d, err := s.openPoint(ctx, restored)
+	stopOffering()
+	if err != nil {
+		s.noteOffered()
+		opened() // the server waits for its reads
+		closeServer()
+		return err
+	}
 	s.node.Store(d)
-	defer s.node.Store(nil)
 	opened()
+	s.offer(ctx, address, d.trouble)
+	s.node.Store(nil)
+	closeServer()
+	stop()
+	d.wait()
+	return nil
+}
+
+// offer tells om again and again where the backup is served, until om does not need it any more.
+func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		offer := &ompb.GetBackupState{Address: address}
-		if err := d.trouble(); err != nil {
+		if err := trouble(); err != nil {
 			offer.Error = err.Error()
 		}
-		if state, err := s.store.Client.BackupState(ctx, offer); err == nil && !state.Restoring && !state.Lacking {
-			break
+		state, err := s.store.Client.BackupState(ctx, offer)
+		if err != nil {
+			continue
+		}
+		if s.noteOffered(); !state.Restoring && !state.Lacking {
+			return
 		}
 	}
-	return nil
 }
 
 // listen answers the reads of datanodes and other gateways. In secure mode only holders of the admin key can connect,

@@ -21,6 +21,9 @@ import (
 // lostAfter is for how long rounds must have failed before a block counts as lost.
 const lostAfter = 10 * time.Minute
 
+// lastRoundTimeout is how long a stop waits for the last point.
+const lastRoundTimeout = 15 * time.Second
+
 // Service is the part of a gateway that makes the backup, and serves it during a restore.
 type Service struct {
 	cfg     Config
@@ -28,6 +31,13 @@ type Service struct {
 	log     zerolog.Logger
 	stop    context.CancelFunc
 	running sync.WaitGroup
+
+	finishing context.Context // ends when the last round is due
+	finish    context.CancelFunc
+	working   ticks.Mutex // held by backUp
+
+	offered     context.Context // ends when AwaitOffer need not wait any longer
+	noteOffered context.CancelFunc
 
 	tried  chan struct{}            // closed after the first attempt to serve a restore
 	node   atomic.Pointer[datanode] // nil unless a restore is served
@@ -52,18 +62,34 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{cfg: cfg, store: store, log: log, stop: stop, tried: make(chan struct{})}
+	s.finishing, s.finish = context.WithCancel(ctx)
+	s.offered, s.noteOffered = context.WithCancel(ctx)
 	s.running.Go(func() { s.serveRestore(ctx) })
+	if cfg.From != "" {
+		s.running.Go(func() { s.answerInquiries(ctx) })
+	}
 	if cfg.To != "" {
 		s.running.Go(func() {
-			for ok := true; ok; ok = ticks.Sleep(ctx, time.Second) {
+			for ok := true; ok; ok = ticks.Sleep(s.finishing, time.Second) {
 				err := store.Client.RunWithLease(ctx, client.BackupJob, s.report, s.backUp)
-				if ctx.Err() == nil {
+				if s.finishing.Err() == nil {
 					s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
 				}
 			}
 		})
 	}
 	return s, nil
+}
+
+// Shutdown makes a last point if this gateway makes the backup, and closes the service. The caller has stopped serving
+// clients. A last point that fails or takes too long is logged.
+func (s *Service) Shutdown() error {
+	defer time.AfterFunc(lastRoundTimeout, s.stop).Stop()
+	s.finish()
+	s.working.Lock()
+	s.stop()
+	s.working.Unlock()
+	return s.Close()
 }
 
 // Close stops the service. A round that is under way is given up.
@@ -73,13 +99,18 @@ func (s *Service) Close() error {
 	return nil
 }
 
-// backUp makes a round in each interval, until ctx ends.
+// backUp makes a round in each interval until ctx ends, or until it has made the last one.
 func (s *Service) backUp(ctx context.Context) error {
+	s.working.Lock()
+	defer s.working.Unlock()
 	defer s.writer.Store(nil)
-	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
+	regular, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.finishing, cancel)()
+	for pause := time.Duration(0); ticks.Sleep(regular, pause) && ctx.Err() == nil; {
 		began := time.Now()
-		err := s.step(ctx)
-		if ctx.Err() != nil {
+		err := s.step(ctx, regular)
+		if regular.Err() != nil {
 			break
 		}
 		s.mu.Lock()
@@ -90,17 +121,27 @@ func (s *Service) backUp(ctx context.Context) error {
 		s.mu.Unlock()
 		pause = s.cfg.Interval - time.Since(began)
 	}
-	return ctx.Err()
+	if s.finishing.Err() == nil {
+		return ctx.Err()
+	}
+	err := s.step(ctx, regular)
+	if err != nil {
+		s.log.Error().Err(err).Msg("the last round before the stop has failed, so the backup may lack the last changes")
+	}
+	return err
 }
 
-// step checks the backup if that is due, and makes a point.
-func (s *Service) step(ctx context.Context) error {
+// step checks the backup if that is due, and makes a point. When regular ends, only the point is still made.
+func (s *Service) step(ctx, regular context.Context) error {
 	w, err := s.open(ctx)
 	if err != nil {
 		return err
 	}
-	if w.CheckDue() {
-		s.checked = s.check(ctx, w)
+	if regular.Err() == nil && w.CheckDue() {
+		s.checked = s.check(regular, w)
+	}
+	if w.interval = s.cfg.Interval; regular.Err() != nil {
+		w.interval, s.checked = 0, nil
 	}
 	began, err := time.Now(), s.checked
 	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {

@@ -39,7 +39,7 @@ type Checked struct {
 // due while rounds fail, because the place may be full.
 func (w *Writer) CheckDue() bool {
 	period := min(day, w.keep/4)
-	ends := time.Since(w.last.chain.start.time()) >= period && w.verified.Before(w.last.Time)
+	ends := time.Since(w.chainBegan()) >= period && w.verified.Before(w.last.Time) && !w.last.InFuture()
 	rested := time.Since(w.checked).Abs() >= min(w.checkPause, period/24)
 	due := w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
 	return rested && (due || w.verified.Before(w.checked) || (w.failed && !w.last.Time.IsZero()))

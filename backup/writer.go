@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -25,7 +26,7 @@ const (
 	day = 24 * time.Hour
 	// shortestChain is how long a chain is continued although its changes outweigh its base.
 	shortestChain = 10 * time.Minute
-	// clockSkew is how far the clocks of two oms are expected to differ at most.
+	// clockSkew is how far the clocks of two machines are expected to differ at most.
 	clockSkew = time.Minute
 	// metadataFile is the size of the files with metadata. om waits only a minute while one is written.
 	metadataFile = 8 << 20
@@ -54,6 +55,7 @@ type Writer struct {
 	at       *place.Place
 	keep     time.Duration
 	packSize uint64
+	interval time.Duration // until the next round; 0: none is planned
 
 	locks      bool        // the place has object lock
 	keyVersion string      // see backuppb.Point
@@ -66,9 +68,13 @@ type Writer struct {
 	failed   bool     // the last round
 	lost     []wanted // what the newest point lacks
 
-	cleared map[*backuppb.Pack]bool // packs that verifyMissing need not read again
+	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
+	examined map[string]bool         // folders of chains that noticeSuccessor need not read again
 
 	last       Point           // the newest point that is known; zero if there is none
+	index      uint64          // of om's log at that point
+	began      time.Time       // the time of its base
+	knownSince time.Time       // when this Writer has written or found that point, by the monotonic clock
 	complete   time.Time       // its time when the Writer was made, unless it lacks blocks
 	header     ombackup.Header // of that point; zero: its chain cannot be continued
 	excess     int64           // bytes by which the changes in the chain exceed half of its base
@@ -95,7 +101,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
 	w.catalog, w.chains, w.watched = NewCatalog(nil), map[chain]bool{}, time.Now()
-	w.cleared = map[*backuppb.Pack]bool{}
+	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
@@ -133,7 +139,8 @@ func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	base := newest.Files[0]
 	w.at.Expect(newest.Name())
 	w.last, w.catalog, w.keyVersion = newest.Point, NewCatalog(newest.Packs()), base.KeyVersion
-	if newest.Files[len(newest.Files)-1].Lost == 0 {
+	w.index, w.began = newest.own().Index, newest.began
+	if newest.own().Lost == 0 && !newest.InFuture() {
 		w.complete = newest.Time
 	}
 	if base.VerifiedNs > 0 {
@@ -174,8 +181,8 @@ func (w *Writer) checkOwner(ctx context.Context, points []Point) (*Loaded, error
 	case newest.Files[0].Cluster != state.Cluster:
 		return nil, fmt.Errorf("%s %w: restore it, or choose an empty place", w.at, errOtherWriter)
 	case newest.chain.recovery > state.Recovery:
-		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s. Stop one of the two, or give "+
-			"this one an empty place", w.at, errOtherWriter, newest.Recovery().UTC().Format(time.RFC3339))
+		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s, and resumed. Stop this store, "+
+			"or give it an empty place", w.at, errOtherWriter, newest.Recovery().UTC().Format(time.RFC3339))
 	}
 	return newest, nil
 }
@@ -219,7 +226,10 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 		}
 	}
 	err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, metadata io.Reader) error {
-		return w.addPoint(ctx, r, h, blocks, metadata)
+		if err := w.addPoint(ctx, r, h, blocks, metadata); err != nil {
+			return err
+		}
+		return w.noticeSuccessor(ctx)
 	})
 	return cmp.Or(err, w.incomplete())
 }
@@ -250,11 +260,16 @@ type round struct {
 // withChanges calls f with om's answer, unless nothing has changed.
 func (w *Writer) withChanges(ctx context.Context,
 	f func(ombackup.Header, []ombackup.BlockPage, io.Reader) error) error {
+	asked := time.Now()
 	h, stream, err := w.fetch(ctx)
 	if stream == nil {
 		return err
 	}
 	defer stream.Close()
+	// Any om may answer, so its clock counts only as far as it agrees with that of the writer.
+	if answered := time.Now(); h.Time.Before(asked) || h.Time.After(answered) {
+		h.Time = answered
+	}
 	in := bufio.NewReader(stream)
 	blocks, err := ombackup.ReadBlocks(in)
 	if err != nil {
@@ -277,7 +292,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		if err != nil {
 			return err
 		}
-		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.last.chain.start.time())
+		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.chainBegan())
 		retired = w.retire(blocks, h.Time, purged)
 	}
 	// A block that cannot be read may be in a retired pack. The round after a failure retires none that has one.
@@ -289,7 +304,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if !point.IsBase() {
 		lost = append(lost, w.lost...)
 	}
-	file.Lost = uint64(len(lost))
+	file.Lost, file.IntervalNs = uint64(len(lost)), int64(w.interval)
 	catalog, excess := w.catalog, w.excess+size
 	if file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]; point.IsBase() {
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
@@ -303,11 +318,29 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if err := w.commit(ctx, point, file); err != nil {
 		return err
 	}
-	w.last, w.header, w.catalog, w.excess, w.unsaved, w.lost = point, h, catalog, excess, 0, lost
-	w.damaged, w.chains[point.chain] = false, true
-	w.locked.Store(w.locks)
+	w.catalog, w.excess, w.unsaved, w.lost = catalog, excess, 0, lost
+	w.advanceTo(point, h)
 	w.removeProgress(ctx)
 	return nil
+}
+
+// advanceTo notes that a point has been written.
+func (w *Writer) advanceTo(point Point, h ombackup.Header) {
+	w.last, w.header, w.index, w.knownSince = point, h, h.Index, time.Now()
+	if point.IsBase() {
+		w.began = point.Time
+	}
+	w.damaged, w.chains[point.chain] = false, true
+	w.locked.Store(w.locks)
+}
+
+// chainBegan returns the time of the newest point's base. A base with a date in the future may have any age, so then
+// the result is the zero time.
+func (w *Writer) chainBegan() time.Time {
+	if time.Until(w.began) > clockSkew {
+		return time.Time{}
+	}
+	return w.began
 }
 
 // commit writes a point, and makes sure that the place has not lost anything that it needs meanwhile.
@@ -329,7 +362,7 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 		return h, nil, errors.New("no om leads")
 	}
 	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged}
-	age, changed := time.Since(w.last.chain.start.time()), acknowledged != w.header.Index
+	age, changed := time.Since(w.chainBegan()), acknowledged != w.header.Index
 	// Even an idle store needs a base from time to time, because that renews the locks.
 	if age < w.keep/4 && (!changed || (age < day && (w.excess <= 0 || age < shortestChain))) {
 		want.Have, want.Term, want.Cluster, want.Recovery = w.header.Index, w.header.Term, w.header.Cluster,
@@ -343,12 +376,19 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 	return h, stream, err
 }
 
-// next returns the point for om's answer. Points are in order even if the clock was set back.
+// next returns the point for om's answer. Serial numbers grow as the index of om's log does, so they also order the
+// points of two chains that are written side by side. They go on growing if the store has returned to an older state.
 func (w *Writer) next(h ombackup.Header) Point {
-	at := slices.MaxFunc([]time.Time{h.Time, w.last.Time.Add(time.Microsecond)}, time.Time.Compare)
-	p := Point{Time: stampOf(at).time(), chain: w.last.chain, number: w.last.number + 1}
+	p := Point{Time: stampOf(h.Time).time(), serial: w.last.serial + 1, chain: w.last.chain, number: w.last.number + 1}
+	if h.Index >= w.index {
+		p.serial = w.last.serial + h.Index - w.index
+	}
 	if h.After == 0 {
-		p.chain, p.number = chain{h.Recovery, stampOf(at), cmp.Or(w.last.chain.start, noParent)}, 0
+		start, parent := stampOf(h.Time), w.last.chain.start
+		if start <= parent { // the random part keeps two chains with the same parent apart
+			start = stampOf(parent.time().Add(time.Microsecond + rand.N(time.Second)))
+		}
+		p.chain, p.number = chain{h.Recovery, start, cmp.Or(parent, noParent)}, 0
 	}
 	return p
 }

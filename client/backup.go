@@ -19,12 +19,18 @@ func (c *Client) BackupState(ctx context.Context, req *ompb.GetBackupState) (*om
 	return resp.GetBackupState(), err
 }
 
-// ResumeAfterRestore lets a restored store act on its own. After a trial restore, it begins to fill its disks.
-func (c *Client) ResumeAfterRestore(ctx context.Context) error {
+// FillDisks makes a restored store copy its blocks from the backup to its disks, unless that has begun already.
+func (c *Client) FillDisks(ctx context.Context) error {
 	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
 	if err == nil && state.Trial {
 		err = c.SetNodeState(ctx, ompb.BackupNode, string(ompb.Decommissioning), time.Time{})
 	}
+	return err
+}
+
+// ResumeAfterRestore ends the trial of a restored store, which then fills its disks and acts on its own.
+func (c *Client) ResumeAfterRestore(ctx context.Context) error {
+	err := c.FillDisks(ctx)
 	if err == nil {
 		_, err = c.submitOnce(ctx, ompb.New(&ompb.ResumeAfterRestore{}))
 	}

@@ -142,10 +142,10 @@ func TestFireOnOneMachine(t *testing.T) {
 	check(t, os.Remove(chains[0]))
 	check(t, os.Rename(dir+"/chain", chains[0]))
 
-	offline.run("backup restore "+usb+" "+dir+"/trial --trial", "7 versions")
+	offline.run("backup restore "+usb+" "+dir+"/trial", "7 versions")
 	store, admin = start("trial", "mini.backup.from="+usb)
 	p.check(store.endpoint)
-	admin.refuses("backup wait", "trial")
+	admin.awaitStatus("This is a trial restore", "not copied to the disks")
 	check(t, store.interrupt())
 	offline.refuses("server --address 127.0.0.1:0 "+dir+"/trial", "set MINIO_ROOT_USER")
 
@@ -161,7 +161,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	check(t, os.Rename(usb, usb+".away"))
 	p.check(store.endpoint)
 	check(t, os.Rename(usb+".away", usb))
-	admin.run("backup resume")
+	admin.awaitOutput("backup resume", "not a trial any more")
 	admin.awaitOutput("backup list "+usb, "of the store that was restored")
 	admin.refuses("backup forget", "still runs")
 	admin.awaitPassedCheck()
@@ -338,7 +338,7 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	}
 	admin.run("backup verify "+place, "2 points can be restored")
 
-	const future = "-20991231T000000.000000Z"
+	const future = "-9999-20991231T000000.000000Z"
 	for _, number := range []string{"/000000", "/000001", "/000002"} {
 		put(path.Dir(point) + number + future)
 	}
@@ -411,4 +411,21 @@ func startVault(t *testing.T) (address string) {
 		return s3.MakeBucket(t.Context(), "vault", minio.MakeBucketOptions{ObjectLocking: true}) == nil
 	})
 	return address
+}
+
+// TestRehearsal resumes a restored store although its original still runs.
+func TestRehearsal(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	usb := dir + "/usb"
+	original := newOperator(t, "--om", startLocal(t, dir+"/old").om, "-D", backupPassword)
+	original.run("backup run --new " + usb)
+	first := strings.Fields(original.run("backup list " + usb))[3]
+	original.run("backup run " + usb)
+	original.refuses("backup restore "+usb+" "+dir+"/new --point 1-none", "no such point")
+	original.run("backup restore " + usb + " " + dir + "/new --point " + first)
+	restored := newOperator(t, "--om", startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.to="+usb).om)
+	original.run("backup run " + usb)
+	restored.refuses("backup resume", "has added points since the restore")
+	restored.run("backup resume --force")
 }

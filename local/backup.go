@@ -25,6 +25,6 @@ func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
 		return err
 	}
 	c.nodes.backup.Store(new(client.Blocks(s)))
-	c.parts = append(c.parts, s.Close)
+	c.parts = append(c.parts, s.Shutdown)
 	return nil
 }

@@ -23,12 +23,17 @@ const (
 	backupReports = 3 * time.Second
 )
 
+const noGateway = "no gateway serves the backup yet: one must run with the password, and with OZONE_BACKUP_TO or " +
+	"OZONE_BACKUP_FROM"
+
 // backupNode is what the leader knows of the backup during a restore.
 type backupNode struct {
 	mu      ticks.Mutex
 	address string
 	heard   time.Time // from the gateway at that address
 	trouble string    // of the last gateway that could not serve it
+
+	inquiry *ompb.OriginalInquiry // the last one
 
 	counted time.Time
 	reports []*dnpb.ContainerReport
@@ -47,6 +52,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	node := t.nodes.Get(ompb.BackupNode)
 	out := &ompb.BackupState{Cluster: t.identity.Cluster, Recovery: t.identity.Recovery, Restoring: node != nil,
 		Trial: node.State() == ompb.InMaintenance, KeptNs: int64(s.cfg.Blocks.DeleteGrace)}
+	out.Inquiry = b.noteInquiry(req.Inquiry)
 	if req.WantSecretKey {
 		out.SecretKey = s.secret
 	}
@@ -81,12 +87,21 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		b.trouble = req.Error
 	}
 	if out.Trouble = b.trouble; time.Since(b.heard) > backupSilence {
-		out.Trouble = cmp.Or(b.trouble, "no gateway serves the backup: set OZONE_BACKUP_FROM and the password")
+		out.Trouble = cmp.Or(b.trouble, noGateway)
 	}
 	for _, r := range b.reports {
 		out.BytesLeft += r.UsedBytes
 	}
 	return out, err
+}
+
+// noteInquiry keeps a new question or the answer to the current one, and returns the current inquiry. q may be nil.
+func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry {
+	current := q.GetId() == b.inquiry.GetId()
+	if q != nil && q.Answered == current {
+		b.inquiry = q
+	}
+	return b.inquiry
 }
 
 // afterRestore adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".

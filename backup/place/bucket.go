@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -146,6 +147,20 @@ func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, er
 		files = append(files, version{name, v.VersionID, strings.Trim(v.ETag, `"`), v.Size, void})
 	})
 	return files, err
+}
+
+func (b *s3Bucket) folders(ctx context.Context, parent string) (names []string, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	for entry := range b.s3.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + parent}) {
+		if entry.Err != nil {
+			return nil, entry.Err
+		}
+		if strings.HasSuffix(entry.Key, "/") {
+			names = append(names, path.Base(entry.Key))
+		}
+	}
+	return names, ctx.Err()
 }
 
 // hasKey reports whether a key outside the prefix has a version or a delete marker. The bucket may refuse to tell.

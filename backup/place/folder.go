@@ -89,6 +89,16 @@ func (f folder) list(ctx context.Context, prefix string) ([]version, error) {
 	return unlessHanging(ctx, func() ([]version, error) { return f.walk(prefix) })
 }
 
+func (f folder) folders(ctx context.Context, parent string) (names []string, _ error) {
+	entries, err := unlessHanging(ctx, func() ([]fs.DirEntry, error) { return os.ReadDir(f.path(parent)) })
+	for _, e := range entries {
+		if e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
 func (f folder) walk(prefix string) (files []version, err error) {
 	err = fs.WalkDir(os.DirFS(string(f)), path.Dir(prefix), func(name string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo

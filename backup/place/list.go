@@ -60,6 +60,12 @@ func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 	return files, p.checkPrefix(ctx)
 }
 
+// Folders returns the names of the subfolders of a folder, such as "points/". Its cost does not depend on their files.
+func (p *Place) Folders(ctx context.Context, folder string) ([]string, error) {
+	names, err := p.files.folders(ctx, folder)
+	return names, p.explain("list", folder, err)
+}
+
 // AtMinIO reports whether the backup is in a MinIO, whose object lock does not hold against the key of the bucket. Of
 // the ways in which that key can hide files, List notices only the plainest.
 func (p *Place) AtMinIO() bool {

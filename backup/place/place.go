@@ -34,6 +34,8 @@ type storage interface {
 	get(ctx context.Context, name, versionID string, off, n int64) ([]byte, error)
 	// list returns the versions of the files whose names begin with a prefix, also void ones.
 	list(ctx context.Context, prefix string) ([]version, error)
+	// folders returns the names of the folders in a folder, whose name ends with a slash.
+	folders(ctx context.Context, parent string) ([]string, error)
 	// remove deletes all versions of a file. It returns errLocked if one is locked.
 	remove(ctx context.Context, name string) error
 	// lock extends the lock of a version.

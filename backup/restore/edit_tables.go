@@ -20,11 +20,14 @@ type edit struct {
 	point   *backup.Loaded
 	now     time.Time
 	catalog *backup.Catalog
-	load    float64 // the share of the free space that the containers will take
+	last    []backup.Point // of each lineage
+	small   bool           // the original had too few datanodes for three copies, so a single copy was not a choice
 }
 
 func (e *edit) apply(tx *table.Txn) {
-	for _, id := range keysOf(table.Nodes.Iter(tx, nil)) {
+	nodes := keysOf(table.Nodes.Iter(tx, nil))
+	e.small = len(nodes) < 3
+	for _, id := range nodes {
 		table.Nodes.Delete(tx, id)
 	}
 	// A restored store gets a new admin key, and om refuses that if it has handed out tokens before.
@@ -32,16 +35,15 @@ func (e *edit) apply(tx *table.Txn) {
 		table.TokenKeys.Delete(tx, name)
 	}
 	node := &ompb.NodeInfo{Node: &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode},
-		OpState: string(ompb.Decommissioning)}
-	if e.Trial {
-		node.OpState = string(ompb.InMaintenance)
-	}
+		OpState: string(ompb.InMaintenance)}
 	table.Nodes.Put(tx, []byte(ompb.BackupNode), node)
 	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
-		if b := table.Buckets.Get(tx, name); e.fit(&b.Replication, &b.Scheme) {
+		b := table.Buckets.Get(tx, name)
+		if e.fit(&b.Replication, &b.Scheme) {
 			e.Changed = append(e.Changed, "/"+b.Volume+"/"+b.Name)
-			table.Buckets.Put(tx, name, b)
 		}
+		b.Replication = e.grown(b.Replication)
+		table.Buckets.Put(tx, name, b)
 	}
 	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
 		c := table.Containers.Get(tx, id)
@@ -51,6 +53,9 @@ func (e *edit) apply(tx *table.Txn) {
 	_, e.Objects = state.TotalUsage(tx)
 	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
 		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1)}
+	for _, p := range e.last {
+		row.LastPoints = append(row.LastPoints, p.Name())
+	}
 	if !e.Attacked.IsZero() {
 		row.AttackedNs = e.Attacked.UnixNano()
 	}
@@ -79,6 +84,15 @@ func (e *edit) fit(replication, scheme *string) bool {
 	return true
 }
 
+// grown returns the replication in the new store. A single copy that nobody has chosen becomes "", which stands for the
+// default of that store.
+func (e *edit) grown(replication string) string {
+	if e.small && replication == ompb.ReplicationOne && len(e.Free) != 1 {
+		return ""
+	}
+	return replication
+}
+
 // moveToBackup makes the backup the only member of a container. The container is fenced, because no writer of the
 // original can commit a block here. So it is not preserved either, which would keep it from being encoded.
 func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
@@ -87,6 +101,7 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	if e.fit(&c.Replication, &c.Scheme) {
 		c.FixedScheme = false
 	}
+	c.Replication = e.grown(c.Replication)
 	for b := range state.BlocksOf(tx, c.Id, 0) {
 		if !b.Freed {
 			c.UsedBytes, c.Blocks = c.UsedBytes+b.Length, c.Blocks+1
@@ -102,7 +117,7 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 		e.SingleCopies = e.SingleCopies || c.Replication == ompb.ReplicationOne
 		return
 	}
-	e.load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).Room(e.Free), 1))
+	e.Load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).Room(e.Free), 1))
 }
 
 // schemeOf estimates how a container will be stored. Copies count as a scheme with one data shard.

@@ -4,12 +4,10 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/mini-ozone/mini-ozone/backup"
@@ -24,8 +22,8 @@ type Options struct {
 	Dir, ID string // om's directory and id
 	// Free has the free bytes of each disk of a store on one machine. It is nil for a cluster.
 	Free []uint64
-	// Trial leaves the blocks in the backup.
-	Trial bool
+	// Points are all points that the backup had when the point was chosen.
+	Points []backup.Point
 	// Incomplete accepts a point that lacks blocks.
 	Incomplete bool
 	// Attacked is that of the place's options. The store will use it too.
@@ -40,6 +38,7 @@ type Result struct {
 	Lacking        uint64   // blocks that the backup does not have
 	Changed        []string // buckets whose redundancy does not fit on the disks, and has become the default
 	SingleCopies   bool     // some data have one copy, and will not get more by themselves
+	Load           float64  // the share of the free space that the data will take; 0 for a cluster
 }
 
 // Restore creates om's directory. It leaves nothing in it if it fails.
@@ -59,12 +58,16 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", at, p.Name)
 		}
 	}
+	last, err := backup.LastPoints(ctx, at, o.Points)
+	if err != nil {
+		return Result{}, err
+	}
 	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: point.Files, progress: o.Progress})
 	if err != nil {
 		return Result{}, err
 	}
 	defer z.Close()
-	e := &edit{Options: o, point: point, now: time.Now(), catalog: backup.NewCatalog(present)}
+	e := &edit{Options: o, point: point, last: last, now: time.Now(), catalog: backup.NewCatalog(present)}
 	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
 		switch e.apply(tx); {
 		case tx.Err() != nil:
@@ -73,18 +76,9 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 			return fmt.Errorf("this point lacks %d blocks: %s. Choose another point with --at, or restore the rest "+
 				"with --incomplete", e.Lacking, why)
 		}
-		return e.checkRoom()
+		return nil
 	})
 	return e.Result, err
-}
-
-func (e *edit) checkRoom() error {
-	if e.Free == nil || e.Trial || e.load <= 1 {
-		return nil
-	}
-	return errors.New("the disks are too small: " + humanize.IBytes(e.Bytes) + " of data with their redundancy need " +
-		fmt.Sprintf("%.0f %% of the free space. Use more or larger disks, or --trial to read from the backup only",
-			100*e.load))
 }
 
 // metadata reads the compressed metadata of consecutive points.

@@ -23,12 +23,15 @@ func newWaitCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait",
 		Short: "Show the progress of a restore until all objects are on the disks",
-		Long: `Show the progress of a restore, and end when the store does not need the backup any more. The
-restore also goes on without this command.
+		Long: `Show the progress of a restore, and end when the store does not need the backup any more. A trial
+begins to fill its disks, but stays a trial. The restore goes on if this command is interrupted.
 
   ozone backup wait && umount /mnt/usb`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				if err := store.Client.FillDisks(cmd.Context()); err != nil {
+					return err
+				}
 				var bar cli.Progress
 				defer func() { bar.Close() }()
 				for worked := (time.Time{}); ; {
@@ -42,9 +45,6 @@ restore also goes on without this command.
 					case !state.Restoring:
 						bar.Close()
 						return reportEnd(cmd.Context(), s, store.Client)
-					case state.Trial:
-						return ozerr.New(ozerr.InvalidRequest,
-							`a trial restore copies nothing to the disks until "ozone backup resume"`)
 					case worked.IsZero():
 						bar, worked = cli.NewProgress(s.Err, int64(all), "restoring"), time.Now()
 					case state.Trouble == "":
@@ -94,12 +94,13 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {
-	var overwrite bool
+	var overwrite, force bool
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Let a restored store take the place of its original",
-		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again. A
-trial restore also begins to fill its disks. The original must not run any more.
+		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again, and
+fill its disks. The original must not run any more: the command refuses if the backup has got points
+since the restore, or if its last point is so new that the next one may still come.
 
 The changes that were waiting for a replica at the time of the backup are sent again. At a replica
 without versions they could replace or delete newer objects, so the command then refuses. Replicas
@@ -114,10 +115,13 @@ count as not checked until you run "ozone replicate resync".
 				} else if err == nil && state.Restore.Paused && !overwrite {
 					err = spareReplicas(cmd.Context(), store.Client)
 				}
+				if err == nil && state.Restore.Paused && !force {
+					err = spareOriginal(cmd.Context(), store.Client)
+				}
 				if err == nil {
 					err = store.Client.ResumeAfterRestore(cmd.Context())
 				}
-				if err = s.Done(err, "The store is not paused any more.\n"); err == nil {
+				if err = s.Done(err, "The store is not a trial any more.\n"); err == nil {
 					err = nameUnchecked(cmd.Context(), s, store.Client)
 				}
 				return err
@@ -125,7 +129,17 @@ count as not checked until you run "ozone replicate resync".
 		},
 	}
 	cmd.Flags().BoolVar(&overwrite, "overwrite-replicas", false, "send old changes even if a replica may be newer")
+	cmd.Flags().BoolVar(&force, "force", false, "resume although the original may have written since the restore")
 	return cmd
+}
+
+// spareOriginal fails if the original may still write to the backup.
+func spareOriginal(ctx context.Context, c *client.Client) error {
+	if err := backup.CheckOriginalStopped(ctx, c); err != nil {
+		return ozerr.New(ozerr.InvalidRequest, "%v. If the original is stopped for good, and this store has all that "+
+			"you want, add --force", err)
+	}
+	return nil
 }
 
 // nameUnchecked names each replica that may lack objects.

@@ -75,12 +75,24 @@ func timeOf(p backup.Point) string {
 	return p.Time.Add(time.Second - 1).Local().Format("2006-01-02 15:04:05 -07:00")
 }
 
+// remarksOn says if a point is of another lineage than the oldest point, and if its date cannot be true.
+func remarksOn(p, oldest backup.Point) (remarks string) {
+	if !p.Recovery().Equal(oldest.Recovery()) {
+		remarks += "  (of the store that was restored on " + p.Recovery().Format(time.DateTime) + ")"
+	}
+	if p.InFuture() {
+		remarks += "  (in the future: a clock is or was wrong)"
+	}
+	return remarks
+}
+
 func newListCommand(s *cli.Session) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "list <place>",
 		Short: "List the points of a backup",
-		Long: `List the points of a backup, one line for each day. It needs no running store.
+		Long: `List the points of a backup, one line for each day, with the names that "restore --point" accepts.
+It needs no running store.
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -101,14 +113,12 @@ func newListCommand(s *cli.Session) *cobra.Command {
 					points[i+1].Recovery().Equal(p.Recovery()) {
 					continue
 				}
-				line := timeOf(p)
+				line := timeOf(p) + "  " + p.ShortName()
 				if i > first {
 					line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier point", ""),
 						timeOf(points[first])[11:19])
 				}
-				if !p.Recovery().Equal(points[0].Recovery()) {
-					line += "  (of the store that was restored on " + p.Recovery().Format(time.DateTime) + ")"
-				}
+				line += remarksOn(p, points[0])
 				first, err = i+1, s.Printf("%s\n", line)
 			}
 			return cmp.Or(hidden, failed(err))

@@ -30,23 +30,23 @@ import (
 )
 
 const restoreLong = `Prepare a new store from the newest point of a backup. This fetches only the metadata. When you
-start the store, it serves all objects at once, and fills its disks in the background. The number
-of disks need not be the same as before.
+start the store, it serves all objects at once, from the backup. The number of disks need not be
+the same as before.
 
-The restored store is paused: until "ozone backup resume", it writes no backup, replicates nothing,
-sends no events and applies no lifecycle rules.
+The restored store is a trial: until "ozone backup resume", it writes no backup, replicates nothing,
+sends no events and applies no lifecycle rules. It fills its disks after "resume" or "wait".
 
   export OZONE_BACKUP_PASSWORD=...
   ozone backup restore /mnt/usb/store1 /disk{1...6}
-  ozone backup restore /mnt/usb/store1 /tmp/trial --trial --at "yesterday 18:00"
+  ozone backup restore /mnt/usb/store1 /tmp/trial --at "yesterday 18:00"
   ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster`
 
 // restoring is a run of "ozone backup restore".
 type restoring struct {
 	*cli.Session
 	restore.Options
-	at      time.Time // zero: the newest point
-	folders []string  // none for a cluster
+	wish    backup.Wish
+	folders []string // none for a cluster
 }
 
 func newRestoreCommand(s *cli.Session) *cobra.Command {
@@ -61,6 +61,9 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 			}
 			if (r.Dir == "") == (r.folders == nil) {
 				return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
+			}
+			if r.wish.Name != "" && !r.wish.At.IsZero() {
+				return cli.Usagef("use either --point or --at")
 			}
 			at, point, err := r.choose(cmd.Context(), args[0])
 			if err != nil {
@@ -78,9 +81,9 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.Var(cli.Parsed(&r.at, "time", "", parseTime), "at", `the last point up to this time, such as "2 hours ago"`)
+	f.Var(cli.Parsed(&r.wish.At, "time", "", parseTime), "at", `the last point up to this time, such as "2 hours ago"`)
 	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
-	f.BoolVar(&r.Trial, "trial", false, "read the objects from the backup, and do not copy them to the disks")
+	f.StringVar(&r.wish.Name, "point", "", "the point with this `name`, as \"ozone backup list\" shows it")
 	f.BoolVar(&r.Incomplete, "incomplete", false, "restore a point although some of its objects are missing")
 	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first om (ozone.om.db.dirs)")
 	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that om (default: ozone.om.node.id)")
@@ -103,7 +106,7 @@ func (r *restoring) keysDir() string {
 	return r.folders[0]
 }
 
-// choose returns the newest point that can be read and is not after --at.
+// choose returns the point that the options ask for.
 func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
 	at, points, err := open(ctx, r.Session, address, r.Attacked)
 	switch {
@@ -114,19 +117,30 @@ func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *
 	case err != nil:
 		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
 	}
-	oldest := points[0]
-	points = slices.DeleteFunc(points, func(p backup.Point) bool { return !r.at.IsZero() && p.Time.After(r.at) })
-	if len(points) == 0 {
-		return nil, nil, ozerr.New(ozerr.InvalidArgument, "the oldest point is from %s", timeOf(oldest))
+	r.Points = points
+	point, warnings, err := backup.Choose(ctx, at, points, r.wish)
+	for _, warning := range warnings {
+		fmt.Fprintf(r.Err, "Warning: %v.\n", warning)
 	}
-	point, damage, err := backup.Newest(ctx, at, points)
-	if err != nil || point == nil {
-		return nil, nil, failed(cmp.Or(append([]error{err}, damage...)...))
+	return at, point, r.withAdvice(err)
+}
+
+// withAdvice adds to an error of backup.Choose how to choose a point.
+func (r *restoring) withAdvice(err error) error {
+	ambiguous, isAmbiguous := errors.AsType[*backup.AmbiguousError](err)
+	switch {
+	case isAmbiguous:
+		var choices []string
+		for _, p := range ambiguous.Candidates {
+			choices = append(choices, "--point "+p.ShortName()+" for "+timeOf(p)+remarksOn(p, r.Points[0]))
+		}
+		return ozerr.New(ozerr.InvalidArgument, "%v. Choose %s", err, strings.Join(choices, ", or "))
+	case !errors.Is(err, backup.ErrNoSuchPoint):
+		return failed(err)
+	case r.wish.Name != "":
+		return ozerr.New(ozerr.InvalidArgument, `%v: "ozone backup list --all" shows the names`, err)
 	}
-	for _, d := range damage {
-		fmt.Fprintf(r.Err, "Warning: newer points are skipped, because %v.\n", d)
-	}
-	return at, point, nil
+	return ozerr.New(ozerr.InvalidArgument, "the oldest point is from %s", timeOf(r.Points[0]))
 }
 
 // restore writes the keys and then the metadata, so that a store never starts without its keys.
@@ -222,8 +236,8 @@ func prepare(folders, ignored []string) (free []uint64, err error) {
 	return free, nil
 }
 
-// explain says what was restored, and what to do next.
-func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restore.Result, folders []string) error {
+// describe says what was restored.
+func (r *restoring) describe(point *backup.Loaded, result restore.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Restored the metadata of %s: %s, and %s of data in the backup.\n", timeOf(point.Point),
 		english.Plural(int(result.Objects), "version", ""), humanize.IBytes(result.Bytes))
@@ -231,15 +245,26 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
 			english.Plural(int(result.Lacking), "block is", "blocks are"))
 	}
-	if len(result.Changed) > 0 && !r.Trial && len(r.folders) == 1 {
+	if len(result.Changed) > 0 && len(r.folders) == 1 {
 		b.WriteString("With one folder, all objects have a single copy.\n")
-	} else if len(result.Changed) > 0 && !r.Trial {
+	} else if len(result.Changed) > 0 {
 		fmt.Fprintf(&b, "There are too few disks for the redundancy of these buckets, so they get the default: %s\n",
 			strings.Join(result.Changed[:min(len(result.Changed), 20)], " "))
 	}
 	if result.SingleCopies {
 		b.WriteString("Some buckets have one copy. \"ozone sh bucket set-replication-config\" gives them more.\n")
 	}
+	if result.Load > 1 {
+		fmt.Fprintf(&b, "These disks are too small for more than a trial: the data with their redundancy need "+
+			"%.0f %% of the free space.\n", 100*result.Load)
+	}
+	return b.String()
+}
+
+// explain says what was restored, and what to do next.
+func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restore.Result, folders []string) error {
+	var b strings.Builder
+	b.WriteString(r.describe(point, result))
 	base, address := point.Files[0], at.String()
 	if base.EncryptionKeys == nil {
 		b.WriteString("This point has no keys for server-side encryption. If the store had any, name them again.\n")
@@ -249,7 +274,7 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	}
 	const start = "Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n"
 	setting := "OZONE_BACKUP_TO"
-	if r.Trial || !r.Attacked.IsZero() {
+	if !r.Attacked.IsZero() {
 		setting = "OZONE_BACKUP_FROM"
 	}
 	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")
@@ -269,8 +294,7 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	default:
 		fmt.Fprintf(&b, start, setting, address, "local run --data-dir "+folders[0])
 	}
-	if !r.Trial {
-		b.WriteString("\nWhen you have checked it, and the original is gone for good, run \"ozone backup resume\".\n")
-	}
+	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
+		"the original is gone for good, run \"ozone backup resume\".\n")
 	return r.Printf("%s", b.String())
 }

@@ -57,10 +57,6 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network, FileSocket: fdpass.FromConf(c)})
 	store := client.New(om, nodes, s3g.ClientFromConf(c))
 	g := &gateway{parts: daemon.Closers{om.Close, nodes.Close, store.Close}}
-	if g.Server, err = s3g.Open(cfg, store, log); err != nil {
-		return nil, errors.Join(err, g.Close())
-	}
-	g.parts = append(g.parts, g.Server.Close)
 	settings, source := backup.FromConf(c), backup.Store{Client: store, OMs: backup.Sources(om.OMs())}
 	settings.AdminKey, settings.OMAddresses = cfg.AdminKey, oms
 	if source.EncryptionKeys, err = backup.EncryptionKeys(c); err != nil {
@@ -70,6 +66,11 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	if err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
-	g.parts = append(g.parts, b.Close)
+	g.parts = append(g.parts, b.Shutdown)
+	b.AwaitOffer()
+	if g.Server, err = s3g.Open(cfg, store, log); err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	g.parts = append(g.parts, g.Server.Close)
 	return g, nil
 }

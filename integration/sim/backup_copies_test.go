@@ -198,7 +198,7 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 			c.store(key, 200<<10)
 		}
 		c.awaitBackup(2 * time.Minute)
-		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 2 {
+		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 3 {
 			t.Errorf("a round with three packs has made these requests: %v", requests)
 		}
 	})
@@ -212,10 +212,10 @@ func TestJunkAmongThePoints(t *testing.T) {
 		c.awaitBackup(2 * time.Minute)
 		_, own := v.points()
 		const old, future = "19910101T000000.000000Z", "20991231T000000.000000Z"
-		junk := []string{"points/0-" + old + "-first/000000-" + old, "points/0-" + future + "-first/000000-" + future}
+		junk := []string{"points/0-" + old + "-first/000000-0-" + old, "points/0-" + future + "-first/000000-9999-" + future}
 		for range 4 { // like those of a clone
-			junk = append(junk, path.Dir(own[0].Name())+"/000001-"+time.Now().UTC().Format("20060102T150405.000000Z"),
-				fmt.Sprintf("points/0-%s-first/%06d-%s", old, len(junk)/2, time.Now().UTC().Format("20060102T150405.000000Z")))
+			junk = append(junk, path.Dir(own[0].Name())+"/000001-9999-"+time.Now().UTC().Format("20060102T150405.000000Z"),
+				fmt.Sprintf("points/0-%s-first/%06d-9999-%s", old, len(junk)/2, time.Now().UTC().Format("20060102T150405.000000Z")))
 			time.Sleep(time.Second)
 		}
 		for _, name := range junk {

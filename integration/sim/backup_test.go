@@ -159,11 +159,11 @@ func TestRestoreFits(t *testing.T) {
 		point, _, err := backup.Newest(v.ctx(), at, points)
 		v.must(err)
 		o := restore.Options{Dir: v.newDir(), ID: "om1", Free: slices.Repeat([]uint64{capacity}, 4), Progress: func(int) {}}
-		if _, err := restore.Restore(v.ctx(), at, point, o); err == nil || !strings.Contains(err.Error(), "too small") {
-			t.Errorf("onto four of the disks: %v", err)
+		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || r.Load <= 1 {
+			t.Errorf("onto four of the disks: %+v, %v", r, err)
 		}
-		o.Free = slices.Repeat([]uint64{2 * capacity}, 4)
-		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || !slices.Equal(r.Changed, []string{"/s3v/bucket"}) {
+		o.Dir, o.Free = v.newDir(), slices.Repeat([]uint64{2 * capacity}, 4)
+		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || r.Load > 1 || !slices.Equal(r.Changed, []string{"/s3v/bucket"}) {
 			t.Errorf("onto four larger disks: %+v, %v", r, err)
 		}
 

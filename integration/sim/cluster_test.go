@@ -82,6 +82,7 @@ type process struct {
 	parts   daemon.Closers
 	failed  <-chan error // sends the reason why the server ends by itself; nil for a gateway
 	om      *om.Server   // nil for other servers
+	killed  bool
 }
 
 // newCluster starts all servers, and waits until they work. The changes are applied before.
@@ -255,7 +256,12 @@ func (c *cluster) startGateway(name string, p *process) {
 	settings.Network, settings.Address, settings.AdminKey = p.network, ":9860", c.adminKey
 	b, err := backup.Start(settings, backup.Store{Client: store, OMs: backup.Sources(leader.OMs())}, c.log(name))
 	c.must(err)
-	p.parts = append(p.parts, b.Close)
+	p.parts = append(p.parts, func() error {
+		if p.killed {
+			return b.Close()
+		}
+		return b.Shutdown()
+	})
 }
 
 // newClient returns a client like that of the command line, on a machine of its own.
@@ -314,6 +320,7 @@ func (c *cluster) end(name string, then func()) {
 	p := c.running[name]
 	delete(c.running, name)
 	p.network.Kill()
+	p.killed = true
 	c.ending.Go(func() {
 		defer time.AfterFunc(5*time.Minute, func() {
 			debug.SetTraceback("all")

@@ -319,6 +319,7 @@ func TestRestoredStoreAdoptsNoDatanode(t *testing.T) {
 
 		c.stop("dn5")
 		time.Sleep(time.Minute)
+		c.insist(c.admin.FillDisks)
 		c.awaitRestore(5 * time.Minute)
 		c.want("early")
 		c.must(c.admin.ResumeAfterRestore(c.ctx()))

@@ -205,7 +205,7 @@ func (v *vault) restoreTo(c *cluster, at *place.Place, points []backup.Point, tr
 		v.t.Fatalf("%s cannot be read", points[len(points)-1].Name())
 	}
 	c.dirs["om1"] = c.newDir()
-	o := restore.Options{Dir: c.dirs["om1"], ID: "om1", Trial: trial, Attacked: v.attacked, Progress: func(int) {}}
+	o := restore.Options{Dir: c.dirs["om1"], ID: "om1", Points: points, Attacked: v.attacked, Progress: func(int) {}}
 	for _, d := range c.disks {
 		usage, err := d.files.Usage("/")
 		v.must(err)
@@ -215,6 +215,9 @@ func (v *vault) restoreTo(c *cluster, at *place.Place, points []backup.Point, tr
 	v.must(err)
 	c.backup = v.config()
 	c.startSite()
+	if !trial {
+		c.insist(c.admin.FillDisks)
+	}
 	return c
 }
 
@@ -320,7 +323,7 @@ func (c *cluster) awaitRestore(limit time.Duration) {
 		status, err := c.admin.Status(c.ctx())
 		all := fmt.Sprint(status.Problems)
 		if err == nil && (strings.Contains(all, "being restored") || strings.Contains(all, "backup cannot") ||
-			strings.Contains(all, "container")) {
+			strings.Contains(all, "not copied to the disks") || strings.Contains(all, "container")) {
 			err = errors.New(all)
 		}
 		return err

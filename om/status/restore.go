@@ -18,10 +18,8 @@ func restoring(f *Facts) *ompb.Problem {
 		return problem(ompb.Problem_ERROR, "The backup cannot be read",
 			"The store is being restored, and objects that are not on its disks yet cannot be read.",
 			"Remove the cause. The restore then goes on by itself.", []string{b.Trouble})
-	case b.Trial:
-		return problem(ompb.Problem_WARNING, "This is a trial restore",
-			"Objects are read from the backup, and are not copied to the disks.",
-			`Delete this store when you are done. To keep it instead, run "ozone backup resume".`, nil)
+	case b.Trial && b.Restore.GetPaused():
+		return nil // see paused
 	default:
 		return problem(ompb.Problem_WARNING, "The store is being restored",
 			fmt.Sprintf("%s of %s are on the disks. The rest is read from the backup when it is needed.",
@@ -32,12 +30,16 @@ func restoring(f *Facts) *ompb.Problem {
 
 func paused(f *Facts) *ompb.Problem {
 	r := f.Backup.GetRestore()
-	if !r.GetPaused() || f.Backup.Trial {
+	if !r.GetPaused() {
 		return nil
 	}
-	return problem(ompb.Problem_WARNING, "The store is paused after its restore",
-		"It has the state of "+time.Unix(0, r.TimeNs).UTC().Format(time.RFC3339)+". It makes no backups, "+
-			"replicates nothing, sends no events and applies no lifecycle rules.",
-		"Check its lifecycle rules, and make sure that the original is stopped. Replicas of its buckets may have "+
-			`newer objects, which it would replace: copy those back first. Then run "ozone backup resume".`, nil)
+	detail := "The store has the state of " + time.Unix(0, r.TimeNs).UTC().Format(time.RFC3339) + ". It makes no " +
+		"backups, replicates nothing, sends no events and applies no lifecycle rules."
+	if f.Backup.Trial && f.Backup.Restoring {
+		detail += " Objects are read from the backup, and are not copied to the disks."
+	}
+	return problem(ompb.Problem_WARNING, "This is a trial restore", detail,
+		"Delete this store when you are done. To keep it instead, check its lifecycle rules, and make sure that the "+
+			"original is stopped. Replicas of its buckets may have newer objects, which it would replace: copy those "+
+			`back first. Then run "ozone backup resume".`, nil)
 }

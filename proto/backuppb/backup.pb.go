@@ -26,9 +26,10 @@ const (
 // Key is the content of the only files that are not encrypted as a whole.
 type Key struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"` // dataformat.Version
-	Salt          []byte                 `protobuf:"bytes,2,opt,name=salt,proto3" json:"salt,omitempty"`      // the password is stretched with Argon2id, 3 passes over 64 MiB in 4 lanes
-	Sealed        []byte                 `protobuf:"bytes,3,opt,name=sealed,proto3" json:"sealed,omitempty"`  // the key of the backup, encrypted with the stretched password
+	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`    // dataformat.Version
+	Salt          []byte                 `protobuf:"bytes,2,opt,name=salt,proto3" json:"salt,omitempty"`         // the password is stretched with Argon2id, 3 passes over 64 MiB in 4 lanes
+	Sealed        []byte                 `protobuf:"bytes,3,opt,name=sealed,proto3" json:"sealed,omitempty"`     // the key of the backup, encrypted with the stretched password
+	Replaces      [][]byte               `protobuf:"bytes,4,rep,name=replaces,proto3" json:"replaces,omitempty"` // the salts of the key files with earlier passwords
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,6 +85,13 @@ func (x *Key) GetSealed() []byte {
 	return nil
 }
 
+func (x *Key) GetReplaces() [][]byte {
+	if x != nil {
+		return x.Replaces
+	}
+	return nil
+}
+
 // Point is a moment of the store. The first one of a chain is its base. A file of progress has only packs.
 type Point struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -96,7 +104,8 @@ type Point struct {
 	// tables for a base, and otherwise with the entries of om's log since the point before.
 	Metadata    []*Pack `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty"`
 	MetadataEnd []byte  `protobuf:"bytes,6,opt,name=metadata_end,json=metadataEnd,proto3" json:"metadata_end,omitempty"`
-	Lost        uint64  `protobuf:"varint,11,opt,name=lost,proto3" json:"lost,omitempty"` // pieces that the point lacks, because the store could not read them
+	Lost        uint64  `protobuf:"varint,11,opt,name=lost,proto3" json:"lost,omitempty"`                               // pieces that the point lacks, because the store could not read them
+	IntervalNs  int64   `protobuf:"varint,14,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"` // after which the writer makes its next round; 0: this round was its last one
 	// Only in a base:
 	Secure         bool   `protobuf:"varint,7,opt,name=secure,proto3" json:"secure,omitempty"`
 	SecretKey      []byte `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`                // om's, in secure mode
@@ -185,6 +194,13 @@ func (x *Point) GetMetadataEnd() []byte {
 func (x *Point) GetLost() uint64 {
 	if x != nil {
 		return x.Lost
+	}
+	return 0
+}
+
+func (x *Point) GetIntervalNs() int64 {
+	if x != nil {
+		return x.IntervalNs
 	}
 	return 0
 }
@@ -399,11 +415,12 @@ var File_backuppb_backup_proto protoreflect.FileDescriptor
 
 const file_backuppb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x15backuppb/backup.proto\x12\fozone.backup\"I\n" +
+	"\x15backuppb/backup.proto\x12\fozone.backup\"e\n" +
 	"\x03Key\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\x99\x03\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\x12\x1a\n" +
+	"\breplaces\x18\x04 \x03(\fR\breplaces\"\xba\x03\n" +
 	"\x05Point\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
@@ -411,7 +428,9 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x05packs\x18\x04 \x03(\v2\x12.ozone.backup.PackR\x05packs\x12.\n" +
 	"\bmetadata\x18\x05 \x03(\v2\x12.ozone.backup.PackR\bmetadata\x12!\n" +
 	"\fmetadata_end\x18\x06 \x01(\fR\vmetadataEnd\x12\x12\n" +
-	"\x04lost\x18\v \x01(\x04R\x04lost\x12\x16\n" +
+	"\x04lost\x18\v \x01(\x04R\x04lost\x12\x1f\n" +
+	"\vinterval_ns\x18\x0e \x01(\x03R\n" +
+	"intervalNs\x12\x16\n" +
 	"\x06secure\x18\a \x01(\bR\x06secure\x12\x1d\n" +
 	"\n" +
 	"secret_key\x18\b \x01(\fR\tsecretKey\x12'\n" +

@@ -30,9 +30,10 @@ type RestoreInfo struct {
 	TimeNs int64                  `protobuf:"varint,2,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"` // of the point
 	Bytes  uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // of all its blocks
 	// Until ResumeAfterRestore, the store sends no events, applies no lifecycle rules, and gives out no job leases.
-	Paused        bool   `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	AttackedNs    int64  `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
-	Recovery      uint64 `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
+	Paused        bool     `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	AttackedNs    int64    `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
+	Recovery      uint64   `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
+	LastPoints    []string `protobuf:"bytes,7,rep,name=last_points,json=lastPoints,proto3" json:"last_points,omitempty"`  // the file of the last point of each lineage, when the store was restored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,13 +110,21 @@ func (x *RestoreInfo) GetRecovery() uint64 {
 	return 0
 }
 
+func (x *RestoreInfo) GetLastPoints() []string {
+	if x != nil {
+		return x.LastPoints
+	}
+	return nil
+}
+
 // GetBackupState returns what a backup or a restore has to know of the store.
 type GetBackupState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller offers to serve the blocks of the restored point at this host:port. It repeats that every second.
-	Address       string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // why the caller cannot serve them
-	WantSecretKey bool   `protobuf:"varint,3,opt,name=want_secret_key,json=wantSecretKey,proto3" json:"want_secret_key,omitempty"`
+	Address       string           `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Error         string           `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // why the caller cannot serve them
+	WantSecretKey bool             `protobuf:"varint,3,opt,name=want_secret_key,json=wantSecretKey,proto3" json:"want_secret_key,omitempty"`
+	Inquiry       *OriginalInquiry `protobuf:"bytes,4,opt,name=inquiry,proto3" json:"inquiry,omitempty"` // a new question, or the answer of a gateway
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +180,75 @@ func (x *GetBackupState) GetWantSecretKey() bool {
 	return false
 }
 
+func (x *GetBackupState) GetInquiry() *OriginalInquiry {
+	if x != nil {
+		return x.Inquiry
+	}
+	return nil
+}
+
+// OriginalInquiry asks the gateways of a restored store whether its original still writes to the backup. Only they
+// know the place and its password.
+type OriginalInquiry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Answered      bool                   `protobuf:"varint,2,opt,name=answered,proto3" json:"answered,omitempty"`
+	Objection     string                 `protobuf:"bytes,3,opt,name=objection,proto3" json:"objection,omitempty"` // why the store should not be resumed; "": nothing speaks against that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OriginalInquiry) Reset() {
+	*x = OriginalInquiry{}
+	mi := &file_ompb_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OriginalInquiry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OriginalInquiry) ProtoMessage() {}
+
+func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OriginalInquiry.ProtoReflect.Descriptor instead.
+func (*OriginalInquiry) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *OriginalInquiry) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OriginalInquiry) GetAnswered() bool {
+	if x != nil {
+		return x.Answered
+	}
+	return false
+}
+
+func (x *OriginalInquiry) GetObjection() string {
+	if x != nil {
+		return x.Objection
+	}
+	return ""
+}
+
 type BackupState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Restore       *RestoreInfo           `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`                       // unset: the store was never restored
@@ -185,13 +263,14 @@ type BackupState struct {
 	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
 	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
 	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
+	Inquiry       *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupState) Reset() {
 	*x = BackupState{}
-	mi := &file_ompb_backup_proto_msgTypes[2]
+	mi := &file_ompb_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -203,7 +282,7 @@ func (x *BackupState) String() string {
 func (*BackupState) ProtoMessage() {}
 
 func (x *BackupState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[2]
+	mi := &file_ompb_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -216,7 +295,7 @@ func (x *BackupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
 func (*BackupState) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupState) GetRestore() *RestoreInfo {
@@ -303,6 +382,13 @@ func (x *BackupState) GetChecking() bool {
 	return false
 }
 
+func (x *BackupState) GetInquiry() *OriginalInquiry {
+	if x != nil {
+		return x.Inquiry
+	}
+	return nil
+}
+
 // ResumeAfterRestore ends the pause of a restored store.
 type ResumeAfterRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -312,7 +398,7 @@ type ResumeAfterRestore struct {
 
 func (x *ResumeAfterRestore) Reset() {
 	*x = ResumeAfterRestore{}
-	mi := &file_ompb_backup_proto_msgTypes[3]
+	mi := &file_ompb_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -324,7 +410,7 @@ func (x *ResumeAfterRestore) String() string {
 func (*ResumeAfterRestore) ProtoMessage() {}
 
 func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[3]
+	mi := &file_ompb_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -337,7 +423,7 @@ func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAfterRestore.ProtoReflect.Descriptor instead.
 func (*ResumeAfterRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
 }
 
 // BackupNeeds is the row that says what the store needs from its backup.
@@ -351,7 +437,7 @@ type BackupNeeds struct {
 
 func (x *BackupNeeds) Reset() {
 	*x = BackupNeeds{}
-	mi := &file_ompb_backup_proto_msgTypes[4]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -363,7 +449,7 @@ func (x *BackupNeeds) String() string {
 func (*BackupNeeds) ProtoMessage() {}
 
 func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[4]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -376,7 +462,7 @@ func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupNeeds.ProtoReflect.Descriptor instead.
 func (*BackupNeeds) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupNeeds) GetContinuous() bool {
@@ -403,7 +489,7 @@ type ExpectBackup struct {
 
 func (x *ExpectBackup) Reset() {
 	*x = ExpectBackup{}
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -415,7 +501,7 @@ func (x *ExpectBackup) String() string {
 func (*ExpectBackup) ProtoMessage() {}
 
 func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -428,7 +514,7 @@ func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectBackup.ProtoReflect.Descriptor instead.
 func (*ExpectBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ExpectBackup) GetContinuous() bool {
@@ -442,7 +528,7 @@ var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/backup.proto\x12\bozone.om\"\xa7\x01\n" +
+	"\x11ompb/backup.proto\x12\bozone.om\"\xc8\x01\n" +
 	"\vRestoreInfo\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x14\n" +
@@ -450,11 +536,18 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x06paused\x18\x04 \x01(\bR\x06paused\x12\x1f\n" +
 	"\vattacked_ns\x18\x05 \x01(\x03R\n" +
 	"attackedNs\x12\x1a\n" +
-	"\brecovery\x18\x06 \x01(\x04R\brecovery\"h\n" +
+	"\brecovery\x18\x06 \x01(\x04R\brecovery\x12\x1f\n" +
+	"\vlast_points\x18\a \x03(\tR\n" +
+	"lastPoints\"\x9d\x01\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
-	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\"\xec\x02\n" +
+	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\x123\n" +
+	"\ainquiry\x18\x04 \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\"[\n" +
+	"\x0fOriginalInquiry\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\banswered\x18\x02 \x01(\bR\banswered\x12\x1c\n" +
+	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xa1\x03\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -470,7 +563,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\tpurged_ns\x18\n" +
 	" \x01(\x03R\bpurgedNs\x12\x18\n" +
 	"\alacking\x18\v \x01(\bR\alacking\x12\x1a\n" +
-	"\bchecking\x18\f \x01(\bR\bchecking\"\x14\n" +
+	"\bchecking\x18\f \x01(\bR\bchecking\x123\n" +
+	"\ainquiry\x18\r \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
@@ -494,22 +588,25 @@ func file_ompb_backup_proto_rawDescGZIP() []byte {
 	return file_ompb_backup_proto_rawDescData
 }
 
-var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_ompb_backup_proto_goTypes = []any{
 	(*RestoreInfo)(nil),        // 0: ozone.om.RestoreInfo
 	(*GetBackupState)(nil),     // 1: ozone.om.GetBackupState
-	(*BackupState)(nil),        // 2: ozone.om.BackupState
-	(*ResumeAfterRestore)(nil), // 3: ozone.om.ResumeAfterRestore
-	(*BackupNeeds)(nil),        // 4: ozone.om.BackupNeeds
-	(*ExpectBackup)(nil),       // 5: ozone.om.ExpectBackup
+	(*OriginalInquiry)(nil),    // 2: ozone.om.OriginalInquiry
+	(*BackupState)(nil),        // 3: ozone.om.BackupState
+	(*ResumeAfterRestore)(nil), // 4: ozone.om.ResumeAfterRestore
+	(*BackupNeeds)(nil),        // 5: ozone.om.BackupNeeds
+	(*ExpectBackup)(nil),       // 6: ozone.om.ExpectBackup
 }
 var file_ompb_backup_proto_depIdxs = []int32{
-	0, // 0: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	0, // 1: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
+	2, // 2: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_ompb_backup_proto_init() }
@@ -523,7 +620,7 @@ func file_ompb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_backup_proto_rawDesc), len(file_ompb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

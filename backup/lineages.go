@@ -1,0 +1,135 @@
+// A restored store begins a new lineage of points. This file lets that store and its original notice each other.
+
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// inquiryTimeout is how long the gateways may take to say whether the original still writes.
+const inquiryTimeout = time.Minute
+
+func sameLineage(a, b Point) bool { return a.chain.recovery == b.chain.recovery }
+
+// lineages splits points that are in order. The youngest lineage is the last.
+func lineages(points []Point) (all [][]Point) {
+	first := 0
+	for i, p := range points {
+		if i+1 == len(points) || !sameLineage(p, points[i+1]) {
+			all, first = append(all, points[first:i+1]), i+1
+		}
+	}
+	return all
+}
+
+// LastPoints returns the last genuine point of each lineage among some points.
+func LastPoints(ctx context.Context, at *place.Place, points []Point) (last []Point, _ error) {
+	points, _, err := Genuine(ctx, at, points)
+	for _, lineage := range lineages(points) {
+		last = append(last, lineage[len(lineage)-1])
+	}
+	return last, err
+}
+
+// noticeSuccessor fails if a restored copy of the store has begun to write to the backup. It usually takes one request.
+func (w *Writer) noticeSuccessor(ctx context.Context) error {
+	folders, err := w.at.Folders(ctx, pointsFolder)
+	younger := slices.DeleteFunc(folders, func(name string) bool {
+		number, _, _ := strings.Cut(name, "-")
+		recovery, err := strconv.ParseUint(number, 10, 64)
+		return err != nil || recovery <= w.last.chain.recovery || w.examined[name]
+	})
+	if err != nil || len(younger) == 0 {
+		return err
+	}
+	points, err := Points(ctx, w.at)
+	if place.UnlessHidden(err) != nil {
+		return err
+	}
+	if _, err := w.checkOwner(ctx, points); err != nil {
+		return err
+	}
+	for _, name := range younger {
+		w.examined[name] = true
+	}
+	return nil
+}
+
+// CheckOriginalStopped fails unless a gateway of a restored store confirms that no other store writes to the backup.
+func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
+	question := &ompb.GetBackupState{Inquiry: &ompb.OriginalInquiry{Id: rand.Text()}}
+	for began := time.Now(); time.Since(began) < inquiryTimeout; {
+		state, err := c.BackupState(ctx, question)
+		switch answer := state.GetInquiry(); {
+		case err != nil:
+			return err
+		case answer.GetObjection() != "":
+			return errors.New(answer.Objection)
+		case answer.GetAnswered():
+			return nil
+		case !ticks.Sleep(ctx, offerEvery/4):
+			return ctx.Err()
+		}
+	}
+	return errors.New("no gateway has read the backup, so it is unknown whether the original still writes")
+}
+
+// answerInquiries answers CheckOriginalStopped for as long as the store is a trial.
+func (s *Service) answerInquiries(ctx context.Context) {
+	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
+		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+		if err == nil && !state.GetRestore().GetPaused() {
+			return
+		}
+		if question := state.GetInquiry(); question != nil && !question.Answered {
+			answer := &ompb.OriginalInquiry{Id: question.Id, Answered: true}
+			if err := s.lookForOriginal(ctx, state.Restore); err != nil {
+				answer.Objection = err.Error()
+			}
+			_, _ = s.store.Client.BackupState(ctx, &ompb.GetBackupState{Inquiry: answer}) // else the question stays
+		}
+	}
+}
+
+// lookForOriginal fails if the backup has got a point since the restore, or if the next one is not overdue yet.
+func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo) error {
+	at, err := s.openSource(ctx, restored)
+	if err != nil {
+		return err
+	}
+	points, err := Points(ctx, at)
+	if err != nil {
+		return err
+	}
+	last, err := LastPoints(ctx, at, points)
+	if err != nil {
+		return err
+	}
+	for _, p := range last {
+		if !slices.Contains(restored.LastPoints, p.Name()) {
+			return fmt.Errorf("the original has added points since the restore, the last at %s: stop the original, "+
+				"and restore again to get its changes", p.Time.Format(time.RFC3339))
+		}
+		file, err := readPoint(ctx, at, p.Name(), p.size)
+		if err != nil {
+			return err
+		}
+		if left := 2*time.Duration(file.IntervalNs) - time.Since(p.Time).Abs(); left > 0 {
+			return fmt.Errorf("the last point is so new that the original may still write: try again in %s",
+				(left + time.Second).Truncate(time.Second))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestResumeWaitsForTheOriginal(t *testing.T) {
+	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		original.store("a", 100)
+		original.awaitBackup(2 * time.Minute)
+		at, points := v.points()
+		c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		c.refused(backup.CheckOriginalStopped(c.ctx(), c.admin), "may still write")
+		original.store("b", 100)
+		original.awaitBackup(2 * time.Minute)
+		original.close()
+		c.refused(backup.CheckOriginalStopped(c.ctx(), c.admin), "has added points")
+
+		at, points = v.points()
+		c = v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		time.Sleep(2 * time.Minute)
+		c.must(backup.CheckOriginalStopped(c.ctx(), c.admin))
+	})
+}
+
+// A rehearsal ends with a resume while the original runs.
+func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
+	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		time.Sleep(3 * time.Minute) // for the first check
+		at, points := v.points()
+		drill := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		drill.must(drill.admin.ResumeAfterRestore(drill.ctx()))
+		drill.awaitBackup(3 * time.Minute)
+		drill.close()
+		want := objects{"later": original.store("later", 100)}
+		original.awaitProblem(2*time.Minute, "a copy of this one")
+
+		at, points = v.points()
+		_, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{})
+		ambiguous, ok := errors.AsType[*backup.AmbiguousError](err)
+		if !ok {
+			v.t.Fatalf("a point was guessed: %v", err)
+		}
+		point, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{Name: ambiguous.Candidates[1].ShortName()})
+		v.must(err)
+		v.wantContents(v.tryPoint(at, points[:slices.Index(points, point.Point)+1]), want)
+	})
+}
+
+func TestCleanStopMakesALastPoint(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		want := objects{"last": c.store("last", 100)}
+		c.stop("s3g1")
+		at, points := v.points()
+		moved := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		moved.wantContents(moved.contents(), want)
+		moved.must(backup.CheckOriginalStopped(moved.ctx(), moved.admin))
+
+		c.start("s3g1")
+		c.awaitBackup(2 * time.Minute)
+		v.set(func() { v.rate = 1 })
+		c.store("too slow", 100)
+		began := time.Now()
+		if c.stop("s3g1"); time.Since(began) > 20*time.Second {
+			t.Errorf("with a link that hangs, the stop took %v", time.Since(began))
+		}
+	})
+}
+
+// A store with one disk becomes a cluster. Objects are read while the gateway is still opening the backup.
+func TestRestoreGrowsOntoACluster(t *testing.T) {
+	withBackup(t, false, nil, func(small *cluster, v *vault) {
+		want := objects{"old": small.store("old", 700<<10)}
+		small.awaitBackup(2 * time.Minute)
+		small.close()
+		at, points := v.points()
+		point, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		c := newSite(v.t, 3, 1<<30)
+		c.backup, c.dirs["om1"] = v.config(), c.newDir()
+		_, err = restore.Restore(v.ctx(), at, point, restore.Options{Dir: c.dirs["om1"], ID: "om1", Progress: func(int) {}})
+		v.must(err)
+		var call atomic.Pointer[func(*http.Request)]
+		call.Store(new(func(*http.Request) { time.Sleep(2 * time.Second) }))
+		c.backup.Transport = onRequest{v, &call}
+		c.startSite()
+		time.Sleep(3 * time.Second)
+		if state, err := c.admin.BackupState(c.ctx(), &ompb.GetBackupState{}); err != nil || state.Trouble != "" {
+			t.Errorf("while the backup is being opened: %v, %v", state, err)
+		}
+		c.wantContents(c.contents(), want)
+
+		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.awaitRestore(5 * time.Minute)
+		c.store("new", 100)
+		containers, _, err := c.admin.ListContainers(c.ctx(), 0, 1000)
+		c.must(err)
+		for _, m := range containers {
+			if (m.Blocks > 0 && len(m.Nodes) != 3) || m.Replication == client.One {
+				t.Errorf("after the restore: %+v", m)
+			}
+		}
+	})
+}
