@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 )
 
 // Config holds the settings of the backup.
@@ -48,6 +49,14 @@ func (c Config) Place(address string) place.Options {
 // EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It
 // returns nil if there are none.
 func EncryptionKeys(c *conf.Config) ([]byte, error) {
+	keys, err := configuredKeys(c)
+	if keys != nil && c.Bool("mini.s3g.kms.static") { // the default encryption of buckets may depend on it
+		keys = append(keys, "\n"+keyfile.ServesKMS+"\n"...)
+	}
+	return keys, err
+}
+
+func configuredKeys(c *conf.Config) ([]byte, error) {
 	if keys := c.String("ozone.s3g.sse.keys"); keys != "" {
 		return []byte(strings.NewReplacer(",", "\n", " ", "\n").Replace(keys) + "\n"), nil
 	}

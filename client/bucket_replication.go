@@ -26,7 +26,7 @@ type Target struct {
 
 	Waiting, Failed      uint64 // changes; Waiting does not include the failed ones
 	Sent, SentBytes      uint64 // since ScanBegan
-	LeftOut              uint64 // replicas that the last scan has not marked
+	LeftOut              uint64 // copies from other stores that were not marked, by the last scan or since
 	Scanning             bool   // existing versions are being marked
 	ScanBegan, ScanEnded time.Time
 	Oldest               time.Time // of the oldest unsent change; zero: there is none

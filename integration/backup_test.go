@@ -429,3 +429,44 @@ func TestRehearsal(t *testing.T) {
 	restored.refuses("backup resume", "has added points since the restore")
 	restored.run("backup resume --force")
 }
+
+// TestOneBucketIsBroughtBack restores deleted versions into the running store, in secure mode.
+func TestOneBucketIsBroughtBack(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store := startLocal(t, dir+"/store", "-D", "ozone.security.enabled=true")
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword, "-D", "ozone.admin.key.file="+dir+"/store/admin.key",
+		"-D", "ozone.s3g.sse.key.file="+dir+"/store/sse.key")
+	p := newPhotos(admin, store.endpoint)
+	p.add(store.endpoint, 100<<10, 300<<10)
+	admin.run("backup run --new " + dir + "/usb")
+	for v := range p.versions {
+		check(t, p.client(store.endpoint).RemoveObject(t.Context(), "photos", v[0], minio.RemoveObjectOptions{VersionID: v[1]}))
+	}
+	p.add(store.endpoint, 1, 2, 3)
+	command := "-D " + backupPassword + " backup restore " + dir + "/usb --endpoint " + store.endpoint + " --bucket "
+	admin.refuses(command+"unknown", "in the point of")
+	cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "ozone"), strings.Fields(command+"photos")...)
+	cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+p.secret)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	p.check(store.endpoint)
+}
+
+func TestStaticKMSWorksAfterARestore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	admin := newOperator(t, "--om", startLocal(t, dir+"/old").om, "-D", backupPassword,
+		"-D", "ozone.s3g.sse.key.file="+dir+"/old/sse.key", "-D", "mini.s3g.kms.static=true")
+	admin.run("backup run --new " + dir + "/usb")
+	admin.run("backup restore " + dir + "/usb " + dir + "/new")
+	s3, err := minio.New(strings.TrimPrefix(startLocal(t, dir+"/new").endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	check(t, err)
+	check(t, s3.MakeBucket(t.Context(), "docs", minio.MakeBucketOptions{}))
+	kms, err := encrypt.NewSSEKMS("", nil)
+	check(t, err)
+	_, err = s3.PutObject(t.Context(), "docs", "key", strings.NewReader("x"), 1, minio.PutObjectOptions{ServerSideEncryption: kms})
+	check(t, err)
+}

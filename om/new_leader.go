@@ -137,6 +137,7 @@ func (s *Server) loadTerm(t *leaderState) error {
 		t.blocks.ReplicasChanged)
 	return s.node.View(func(tx *table.Txn) error {
 		t.deletionsStopped.Store(table.Check.Get(tx, nil).GetLast().GetDeletionsStopped())
+		t.repair.LoadMissing(tx)
 		for _, n := range table.Nodes.Scan(tx, nil, nil) {
 			t.nodes.Put(n)
 		}

@@ -90,6 +90,9 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		if t.Scan != nil || (t.OldestNs != 0 && t.OldestNs <= t.ScanEndedNs && t.Waiting > t.Failed) {
 			j.Report.AgeNs, j.Report.Text = nil, j.Report.Text+", with existing objects"
 		}
+		if t.LeftOut > 0 {
+			j.Report.Text += fmt.Sprintf(", but %d copies from other stores were left out", t.LeftOut)
+		}
 		if t.Scan != nil && !j.Running { // only the sender moves a scan on
 			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 		}

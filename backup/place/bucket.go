@@ -187,15 +187,22 @@ func (b *s3Bucket) remove(ctx context.Context, name string) error {
 		}
 	})
 	for i := 0; i < len(ids) && err == nil; i++ {
-		err = b.s3.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{VersionID: ids[i]})
-		if err == nil {
-			continue
-		}
-		// Stores have different errors for a locked version.
-		if _, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+name, ids[i]); until != nil &&
-			until.After(time.Now().Add(-time.Minute)) {
-			return errLocked
-		}
+		err = b.removeVersion(ctx, version{name: name, id: ids[i]})
+	}
+	return err
+}
+
+func (b *s3Bucket) removeVersion(ctx context.Context, v version) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err := b.s3.RemoveObject(ctx, b.bucket, b.prefix+v.name, minio.RemoveObjectOptions{VersionID: v.id})
+	if err == nil {
+		return nil
+	}
+	// Stores have different errors for a locked version.
+	if _, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id); until != nil &&
+		until.After(time.Now().Add(-time.Minute)) {
+		return errLocked
 	}
 	return err
 }

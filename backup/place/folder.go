@@ -129,6 +129,8 @@ func (f folder) remove(ctx context.Context, name string) error {
 	return err
 }
 
+func (f folder) removeVersion(ctx context.Context, v version) error { return f.remove(ctx, v.name) }
+
 func (f folder) lock(context.Context, version, time.Time) error { return errors.ErrUnsupported }
 
 func (f folder) hasLocks(context.Context) (bool, error) { return false, nil }

@@ -86,9 +86,21 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 	return cmp.Or(err, fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy))
 }
 
-func (p *Place) createKey(ctx context.Context, password string) (err error) {
+// newKeyFile returns the content of a key file. For replaces, see backuppb.Key.
+func newKeyFile(key []byte, password string, replaces [][]byte) ([]byte, error) {
 	if len(password) < minPassword {
-		return fmt.Errorf("the password needs at least %d characters", minPassword)
+		return nil, fmt.Errorf("the password needs at least %d characters", minPassword)
+	}
+	k := &backuppb.Key{Format: dataformat.Version, Salt: []byte(rand.Text()), Replaces: replaces}
+	k.Sealed = seal(passwordCipher(password, k.Salt), slices.Clone(key))
+	return proto.Marshal(k)
+}
+
+func (p *Place) createKey(ctx context.Context, password string) (err error) {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails, see crypto/rand
+	if p.keyFile, err = newKeyFile(key, password, nil); err != nil {
+		return err
 	}
 	switch files, err := p.stored(ctx, ""); {
 	case err != nil:
@@ -96,12 +108,7 @@ func (p *Place) createKey(ctx context.Context, password string) (err error) {
 	case len(files) > 0:
 		return errors.New(`it has no file "key", but is not empty: put that file back, or choose an empty place`)
 	}
-	key, k := make([]byte, 32), &backuppb.Key{Format: dataformat.Version, Salt: []byte(rand.Text())}
-	_, _ = rand.Read(key) // never fails, see crypto/rand
-	p.keys, k.Sealed = [][]byte{key}, seal(passwordCipher(password, k.Salt), slices.Clone(key))
-	if p.keyFile, err = proto.Marshal(k); err != nil {
-		return err
-	}
+	p.keys = [][]byte{key}
 	return p.writeKey(ctx, keyFile, keyCopy)
 }
 
@@ -150,7 +157,7 @@ func (p *Place) checkThere(ctx context.Context) error {
 	case empty:
 		return p.notThere()
 	}
-	return fmt.Errorf("%s %w", p, ErrSwapped)
+	return cmp.Or(p.checkPassword(ctx), fmt.Errorf("%s %w", p, ErrSwapped))
 }
 
 // MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
@@ -162,15 +169,28 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 	} else if err == nil {
 		err = p.lookForDue(ctx)
 	}
+	if err == nil && len(bad) > 0 {
+		err = p.checkPassword(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return bad, p.writeKey(ctx, bad...)
 }
 
-// LockKey extends the lock of the key files.
+// LockKey extends the lock of the key files. Those with earlier passwords are deleted instead, once that is possible.
 func (p *Place) LockKey(ctx context.Context, until time.Time) error {
-	return errors.Join(p.Lock(ctx, keyFile, until), p.Lock(ctx, keyCopy, until))
+	replaced, err := p.removeReplacedKeys(ctx)
+	if err != nil {
+		return err
+	}
+	versions, err := p.stored(ctx, keyFile)
+	for _, v := range versions {
+		if (v.name == keyFile || v.name == keyCopy) && !slices.Contains(replaced, v) {
+			err = cmp.Or(err, p.files.lock(ctx, v, until))
+		}
+	}
+	return p.explain("lock", keyFile, err)
 }
 
 // KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy

@@ -38,6 +38,8 @@ type storage interface {
 	folders(ctx context.Context, parent string) ([]string, error)
 	// remove deletes all versions of a file. It returns errLocked if one is locked.
 	remove(ctx context.Context, name string) error
+	// removeVersion deletes one version, or returns errLocked.
+	removeVersion(ctx context.Context, v version) error
 	// lock extends the lock of a version.
 	lock(ctx context.Context, v version, until time.Time) error
 	hasLocks(ctx context.Context) (bool, error)

@@ -102,13 +102,19 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 		c.FixedScheme = false
 	}
 	c.Replication = e.grown(c.Replication)
+	missing := &ompb.SetMissingBlocks{Container: c.Id}
 	for b := range state.BlocksOf(tx, c.Id, 0) {
 		if !b.Freed {
 			c.UsedBytes, c.Blocks = c.UsedBytes+b.Length, c.Blocks+1
 			if !e.catalog.Has(c.Id, b.Local, b.Length) {
-				e.Lacking++
+				missing.Locals = append(missing.Locals, b.Local)
 			}
 		}
+	}
+	if e.Lacking += uint64(len(missing.Locals)); missing.Locals != nil {
+		table.Missing.Put(tx, table.U64(c.Id), missing)
+	} else if table.Missing.Get(tx, table.U64(c.Id)) != nil { // the backup has what the original had lost
+		table.Missing.Delete(tx, table.U64(c.Id))
 	}
 	if e.Bytes += c.UsedBytes; c.Blocks == 0 {
 		return

@@ -34,7 +34,7 @@ A store that is started with OZONE_BACKUP_TO=PLACE adds a point to its backup ev
   ozone backup list /mnt/usb/store1
   ozone backup restore /mnt/usb/store1 /disk{1...6}`,
 		newRunCommand(s), newListCommand(s), newVerifyCommand(s), newRestoreCommand(s), newWaitCommand(s),
-		newResumeCommand(s), newForgetCommand(s))
+		newResumeCommand(s), newPasswordCommand(s), newForgetCommand(s))
 }
 
 // failed gives a code to an error of package backup, unless it begins with one.

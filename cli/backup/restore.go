@@ -39,7 +39,12 @@ sends no events and applies no lifecycle rules. It fills its disks after "resume
   export OZONE_BACKUP_PASSWORD=...
   ozone backup restore /mnt/usb/store1 /disk{1...6}
   ozone backup restore /mnt/usb/store1 /tmp/trial --at "yesterday 18:00"
-  ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster`
+  ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster
+
+With --bucket, the command instead copies one bucket into a running store, for which it takes the key
+from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. What clients have written since the point stays.
+
+  ozone backup restore /mnt/usb/store1 --bucket photos --endpoint http://localhost:9000`
 
 // restoring is a run of "ozone backup restore".
 type restoring struct {
@@ -47,6 +52,8 @@ type restoring struct {
 	restore.Options
 	wish    backup.Wish
 	folders []string // none for a cluster
+
+	bucket, endpoint string // to copy only that bucket into the running store at that URL
 }
 
 func newRestoreCommand(s *cli.Session) *cobra.Command {
@@ -59,15 +66,15 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 			for _, arg := range args[1:] {
 				r.folders = append(r.folders, cli.ExpandFolders(arg)...)
 			}
-			if (r.Dir == "") == (r.folders == nil) {
-				return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
-			}
-			if r.wish.Name != "" && !r.wish.At.IsZero() {
-				return cli.Usagef("use either --point or --at")
+			if err := r.checkOptions(); err != nil {
+				return err
 			}
 			at, point, err := r.choose(cmd.Context(), args[0])
 			if err != nil {
 				return err
+			}
+			if r.bucket != "" {
+				return failed(r.restoreBucket(cmd.Context(), args[0], at, point))
 			}
 			var result restore.Result
 			err = cli.AsOwner(r.keysDir(), func() error {
@@ -87,7 +94,23 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 	f.BoolVar(&r.Incomplete, "incomplete", false, "restore a point although some of its objects are missing")
 	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first om (ozone.om.db.dirs)")
 	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that om (default: ozone.om.node.id)")
+	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")
+	f.StringVarP(&r.endpoint, "endpoint", "e", "", "for --bucket: the `URL` of that store's S3 gateway")
 	return cmd
+}
+
+func (r *restoring) checkOptions() error {
+	switch {
+	case r.wish.Name != "" && !r.wish.At.IsZero():
+		return cli.Usagef("use either --point or --at")
+	case (r.bucket == "") != (r.endpoint == ""):
+		return cli.Usagef("--bucket and --endpoint need each other")
+	case r.bucket != "" && (r.Dir != "" || r.folders != nil):
+		return cli.Usagef("--bucket copies into a running store, so it takes no folders")
+	case r.bucket == "" && (r.Dir == "") == (r.folders == nil):
+		return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
+	}
+	return nil
 }
 
 func parseTime(text string) (time.Time, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
 )
 
 // TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written
@@ -340,4 +341,37 @@ func TestHeadersOfFilesAreIgnored(t *testing.T) {
 		v.direct = expired{v.direct}
 		c.wantContents(v.tryPoint(v.points()), want)
 	})
+}
+
+// The store still runs with the old password, and must not take the new key files for damaged ones.
+func TestPasswordIsChanged(t *testing.T) {
+	for _, locks := range []bool{false, true} {
+		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {
+			withBackup(t, locks, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {
+				c.store("a", 100)
+				c.awaitBackup(2 * time.Minute)
+				at, _ := v.points()
+				if remains, err := at.ChangePassword(v.ctx(), "a new password", time.Now().Add(time.Hour)); err != nil || remains != locks {
+					v.t.Fatalf("the old password remains: %v, %v", remains, err)
+				}
+				if !locks {
+					c.awaitProblem(5*time.Minute, "has been changed")
+				}
+				c.stop("s3g1")
+				if _, err := place.Open(v.ctx(), c.backup.Place(vaultAddress), false); (err == nil) != locks {
+					t.Errorf("with the old password: %v", err)
+				}
+				c.backup.Password = "a new password"
+				c.start("s3g1")
+				c.awaitBackup(2 * time.Minute)
+				at, err := place.Open(v.ctx(), c.backup.Place(vaultAddress), false)
+				v.must(err)
+				points, err := backup.Points(v.ctx(), at)
+				v.must(err)
+				if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || verdict.Broken != nil {
+					t.Errorf("%v, %v", verdict.Damage, err)
+				}
+			})
+		})
+	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
@@ -656,7 +657,7 @@ func TestResumeWithADamagedPack(t *testing.T) {
 		c.backup.PackSize = 1 << 10 // otherwise all packs are tiny, and are sent again
 		c.must(c.admin.ResumeAfterRestore(c.ctx()))
 		c.stop("dn1")
-		c.stop("om1") // it forgets what is missing, until the datanode has told it again
+		c.stop("om1") // it cannot know that nothing else is missing, until the datanode has reported
 		c.start("om1")
 		c.start("s3g1")
 		time.Sleep(70 * time.Second) // a round is due
@@ -737,11 +738,13 @@ func TestRestoreWithADamagedPart(t *testing.T) {
 	testenv.WithoutRace(t)
 	withBackup(t, false, func(*backup.Config) {}, func(c *cluster, v *vault) {
 		ref := client.KeyRef{BucketRef: bucket, Key: "large"}
+		var open client.UploadRef
+		var part client.Part
 		c.insist(func(ctx context.Context) error {
 			upload, err := c.admin.CreateUpload(ctx, ref, client.UploadOptions{})
 			if err == nil {
-				_, err = c.admin.PutPart(ctx, client.UploadRef{KeyRef: ref, ID: upload.ID}, 7,
-					strings.NewReader("a part"), client.PutOptions{})
+				open = client.UploadRef{KeyRef: ref, ID: upload.ID}
+				part, err = c.admin.PutPart(ctx, open, 7, strings.NewReader("a part"), client.PutOptions{})
 			}
 			return err
 		})
@@ -762,6 +765,15 @@ func TestRestoreWithADamagedPart(t *testing.T) {
 		if !slices.Equal(lost, []string{"large, part 7"}) {
 			t.Errorf("lost: %q", lost)
 		}
+		c.stop("om1")
+		c.start("om1")
+		c.await("the upload is refused", time.Minute, func() error {
+			_, err := c.admin.CompleteUpload(c.ctx(), open, []client.Part{part}, client.CompleteOptions{ExpectedSize: -1})
+			if !errors.Is(err, ozerr.InvalidPart) {
+				return fmt.Errorf("the completion returns %v", err)
+			}
+			return nil
+		})
 		c.must(c.admin.ResumeAfterRestore(c.ctx()))
 		c.awaitProblem(3*time.Minute, "could not be read")
 	})

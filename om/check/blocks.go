@@ -77,6 +77,18 @@ func (p *pass) container(row, value []byte) error {
 	return nil
 }
 
+// missingBlocks checks a list of lost blocks. Such a list may outlast its blocks and its container.
+func (p *pass) missingBlocks(row, value []byte) error {
+	var m ompb.SetMissingBlocks
+	if err := proto.Unmarshal(value, &m); err != nil || len(row) != idSize {
+		return cmp.Or(err, errMalformed)
+	}
+	if m.Container != number(row) || len(m.Locals) == 0 || !slices.IsSorted(m.Locals) {
+		p.invalid("", "the list of missing blocks of container %d is misplaced, empty or out of order", number(row))
+	}
+	return nil
+}
+
 // blockFacts is what all tables say about one block.
 type blockFacts struct {
 	holders, references, count int64

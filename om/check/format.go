@@ -42,6 +42,7 @@ const (
 	referenceTable   = 'O'
 	deletedTable     = 'D'
 	containerTable   = 'C'
+	missingTable     = 'l'
 	nodeTable        = 'N'
 	idTable          = 'I'
 	documentTable    = 'g'

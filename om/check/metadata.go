@@ -147,6 +147,8 @@ func (p *pass) anyRow(key, value []byte) error {
 		return p.deletedBlock(name, value)
 	case containerTable:
 		return p.container(name, value)
+	case missingTable:
+		return p.missingBlocks(name, value)
 	case bucketTable:
 		return p.bucket(name, value)
 	case historyTable:

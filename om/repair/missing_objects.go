@@ -43,11 +43,12 @@ func (m *missingBlocks) has(local uint64) bool {
 	return found || m.all
 }
 
-// missingIndex holds the blocks that no source had when a replica was repaired. It is kept in memory for
-// one term. Datanodes report incomplete replicas again to a new leader.
+// missingIndex holds the blocks that no source had when a replica was repaired. Each round stores its changes in
+// the metadata, from which a new leader loads it.
 type missingIndex struct {
 	mu      sync.Mutex
 	blocks  map[uint64][]uint64 // local ids by container, in order
+	unsaved map[uint64]bool     // containers whose rows are out of date
 	count   int                 // of blocks
 	changes uint64
 	objects atomic.Int64 // as last counted
@@ -74,8 +75,62 @@ func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	}
 	x.count += len(next) - len(old)
 	x.changes++
+	x.unsaved[container] = true
 	if x.blocks[container] = next; len(next) == 0 {
 		delete(x.blocks, container)
+	}
+}
+
+// load adds a row of the metadata, even beyond the limit, because only a known row is ever deleted.
+func (x *missingIndex) load(row *ompb.SetMissingBlocks) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.blocks[row.Container] = row.Locals
+	x.count += len(row.Locals)
+	x.changes++
+}
+
+// unsavedRows returns the rows that the metadata should have, and may not have yet.
+func (x *missingIndex) unsavedRows() (rows []*ompb.SetMissingBlocks) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(x.unsaved)) {
+		rows = append(rows, &ompb.SetMissingBlocks{Container: id, Locals: x.blocks[id]})
+	}
+	return rows
+}
+
+// saved notes that the metadata have a row.
+func (x *missingIndex) saved(row *ompb.SetMissingBlocks) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if slices.Equal(x.blocks[row.Container], row.Locals) {
+		delete(x.unsaved, row.Container)
+	}
+}
+
+// saveMissing stores the changes of the missingIndex in the metadata.
+func (m *Manager) saveMissing(ctx context.Context) error {
+	for _, row := range m.missing.unsavedRows() {
+		if _, err := m.propose(ctx, ompb.New(row)); err != nil {
+			return err
+		}
+		m.missing.saved(row)
+	}
+	return nil
+}
+
+// LoadMissing reads the missing blocks from the metadata, before the first round. Their containers are checked again,
+// because the last leader may have ended between a repair and its record.
+func (m *Manager) LoadMissing(tx *table.Txn) {
+	for _, row := range table.Missing.Scan(tx, nil, nil) {
+		info := state.Container(tx, row.Container)
+		m.missing.load(row)
+		if info == nil {
+			m.missing.note(row.Container, nil, nil)
+		} else if !info.InBackup() {
+			m.damage.begin([]uint64{row.Container}, false, nil)
+		}
 	}
 }
 

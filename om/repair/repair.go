@@ -25,8 +25,8 @@ type containers func(f func(info *ompb.ContainerInfo, listed func() bool)) error
 
 // Manager is the replication manager of one term of the leader. Every Config.Interval, and sooner after
 // an event, it makes a round: it assesses the containers, makes a plan, and carries it out. Only the metadata
-// decides which nodes are members of a replica set. Everything else is in memory, and a new leader
-// starts without it.
+// decides which nodes are members of a replica set. It also has the missing blocks. Everything else is in memory, and
+// a new leader starts without it.
 type Manager struct {
 	cfg             *Config
 	log             zerolog.Logger
@@ -91,7 +91,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		closeContainer:  func(context.Context, uint64) error { return nil },
 		forgotten:       orders.Forget,
 		damage:          newDamage(),
-		missing:         &missingIndex{blocks: map[uint64][]uint64{}},
+		missing:         &missingIndex{blocks: map[uint64][]uint64{}, unsaved: map[uint64]bool{}},
 		wishes:          &wishes{containers: map[uint64]containerBuckets{}},
 	}
 	m.running = &running{
@@ -131,7 +131,7 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
 	m.running.expire(now)
-	errs := []error{m.arrivals(ctx)}
+	errs := []error{m.saveMissing(ctx), m.arrivals(ctx)}
 	if err := m.wishes.readBuckets(m.catalog); err != nil {
 		return errors.Join(append(errs, err)...)
 	}

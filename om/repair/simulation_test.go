@@ -199,6 +199,8 @@ func (s *simulation) propose(_ context.Context, req *ompb.Request) (*ompb.Respon
 			s.log[id].Fenced = true
 		}
 		return &ompb.Response{}, nil
+	case *ompb.Request_SetMissingBlocks:
+		return &ompb.Response{}, nil
 	case *ompb.Request_ForgetContainers:
 		for _, id := range op.ForgetContainers.Containers {
 			if len(s.blocks[id]) > 0 || !s.log[id].Fenced {

@@ -132,8 +132,8 @@ func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
 		c.writeVersions(b, why, e, newest)
 	}
 	c.count(b, e.growth())
-	if why.replicates {
-		c.markEdit(b, e, sameVersion(e.old, newest))
+	if why.replicates || why == byCopy {
+		c.markEdit(b, why, e, sameVersion(e.old, newest))
 	}
 	switch {
 	case e.event == "":

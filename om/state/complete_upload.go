@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -32,7 +33,7 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 		return nil, err
 	}
 	stored, blocks := c.parts(u)
-	listed, err := listedParts(stored, r.Parts)
+	listed, err := c.listedParts(stored, r.Parts)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func checkListedChecksums(u *ompb.UploadInfo, listed []*ompb.Part) error {
 }
 
 // listedParts returns the stored parts that are listed, in order. Both lists are sorted.
-func listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*ompb.PartInfo, error) {
+func (c *call) listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*ompb.PartInfo, error) {
 	out := make([]*ompb.PartInfo, 0, len(listed))
 	for _, want := range listed {
 		for len(stored) > 0 && stored[0].Number < want.Number {
@@ -107,6 +108,12 @@ func listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*ompb.PartInfo
 		p := stored[0]
 		if p.Etag != want.Etag {
 			return nil, ozerr.New(ozerr.InvalidPart, "part %d has a different etag", want.Number)
+		}
+		for _, b := range p.Blocks {
+			missing := table.Missing.Get(c.tx, table.U64(b.Id.Container)).GetLocals()
+			if _, lost := slices.BinarySearch(missing, b.Id.Local); lost {
+				return nil, ozerr.New(ozerr.InvalidPart, "part %d was lost, and must be uploaded again", want.Number)
+			}
 		}
 		for _, sum := range want.Checksums {
 			if partsums.Value(p.Checksums, sum.Algorithm) != sum.Value {

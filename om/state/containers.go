@@ -176,3 +176,12 @@ func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error
 	}
 	return nil, nil
 }
+
+func (c *call) setMissingBlocks(r *ompb.SetMissingBlocks) (*ompb.Response, error) {
+	if len(r.Locals) == 0 {
+		table.Missing.Delete(c.tx, table.U64(r.Container))
+	} else {
+		table.Missing.Put(c.tx, table.U64(r.Container), r)
+	}
+	return nil, nil
+}

@@ -67,6 +67,7 @@ var changes = newHandlers(
 	handle((*call).setContainerShards),
 	handle((*call).fenceContainers),
 	handle((*call).forgetContainers),
+	handle((*call).setMissingBlocks),
 	handle((*call).registerNode),
 	handle((*call).setNodeState),
 	handle((*call).forgetNode),

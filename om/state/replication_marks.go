@@ -14,9 +14,16 @@ import (
 // sender look at that version. The row is written in the entry of the change.
 
 // markEdit marks the versions of an edit that has just been made. wasNewest says whether its old version was the
-// newest of its key.
-func (c *call) markEdit(b *ompb.BucketInfo, e *edit, wasNewest bool) {
+// newest of its key. A copy from another store is only counted as left out.
+func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
 	for _, t := range c.replicatedTo(b) {
+		if why == byCopy {
+			if v := e.new; v != nil && !e.inPlace() && t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker) != nil {
+				t.LeftOut++
+				c.putTargets(b.Id, c.targets(b.Id))
+			}
+			continue
+		}
 		if e.inPlace() && e.appended == nil {
 			c.markChanged(b, t, e.new)
 			continue

@@ -27,6 +27,7 @@
 //	'O' refrnce container u64, local u64, reference        empty
 //	'D' deleted index u64, ordinal u32                     DeletedBlock
 //	'C' contnr  container u64                              ContainerInfo
+//	'l' missing container u64                              SetMissingBlocks
 //	'N' node    node id                                    NodeInfo, without the fields from heartbeats
 //	'I' ids     kind                                       next id u64
 //	'R' result  esc(client), sequence u64                  Response, without the key names of the request

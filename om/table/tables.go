@@ -15,6 +15,7 @@ var (
 	References = Raw{'O'}
 	Deleted    = rowsOf[ompb.DeletedBlock]('D')
 	Containers = rowsOf[ompb.ContainerInfo]('C')
+	Missing    = decodedOf[ompb.SetMissingBlocks]('l')
 	Nodes      = rowsOf[ompb.NodeInfo]('N')
 	IDs        = Raw{'I'}
 	Results    = rowsOf[ompb.Response]('R')

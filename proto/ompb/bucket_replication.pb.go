@@ -85,7 +85,7 @@ type ReplicationTarget struct {
 	Scan         *ScanPosition          `protobuf:"bytes,12,opt,name=scan,proto3" json:"scan,omitempty"` // set while existing versions are being marked
 	ScanBeganNs  int64                  `protobuf:"varint,13,opt,name=scan_began_ns,json=scanBeganNs,proto3" json:"scan_began_ns,omitempty"`
 	ScanEndedNs  int64                  `protobuf:"varint,14,opt,name=scan_ended_ns,json=scanEndedNs,proto3" json:"scan_ended_ns,omitempty"`
-	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // replicas that the last scan has not marked
+	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // copies from other stores that were not marked, by the last scan or since
 	Resyncing    bool                   `protobuf:"varint,18,opt,name=resyncing,proto3" json:"resyncing,omitempty"`            // the scan also marks versions that have arrived by replication
 	// The raft index of a restore or recovery that no resync has followed. The target may lack what is older, because
 	// the changes that were lost may have deleted it there.

@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148, 0}
 }
 
 type Request struct {
@@ -410,6 +410,7 @@ type Request struct {
 	//	*Request_GetBackup
 	//	*Request_GetBackupState
 	//	*Request_ResumeAfterRestore
+	//	*Request_SetMissingBlocks
 	//	*Request_ExpectBackup
 	//	*Request_CheckStore
 	//	*Request_RecordCheck
@@ -1335,6 +1336,15 @@ func (x *Request) GetResumeAfterRestore() *ResumeAfterRestore {
 	return nil
 }
 
+func (x *Request) GetSetMissingBlocks() *SetMissingBlocks {
+	if x != nil {
+		if x, ok := x.Op.(*Request_SetMissingBlocks); ok {
+			return x.SetMissingBlocks
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetExpectBackup() *ExpectBackup {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ExpectBackup); ok {
@@ -1887,6 +1897,10 @@ type Request_ResumeAfterRestore struct {
 	ResumeAfterRestore *ResumeAfterRestore `protobuf:"bytes,601,opt,name=resume_after_restore,json=resumeAfterRestore,proto3,oneof"`
 }
 
+type Request_SetMissingBlocks struct {
+	SetMissingBlocks *SetMissingBlocks `protobuf:"bytes,621,opt,name=set_missing_blocks,json=setMissingBlocks,proto3,oneof"`
+}
+
 type Request_ExpectBackup struct {
 	ExpectBackup *ExpectBackup `protobuf:"bytes,620,opt,name=expect_backup,json=expectBackup,proto3,oneof"`
 }
@@ -2148,6 +2162,8 @@ func (*Request_GetBackup) isRequest_Op() {}
 func (*Request_GetBackupState) isRequest_Op() {}
 
 func (*Request_ResumeAfterRestore) isRequest_Op() {}
+
+func (*Request_SetMissingBlocks) isRequest_Op() {}
 
 func (*Request_ExpectBackup) isRequest_Op() {}
 
@@ -13900,6 +13916,59 @@ func (x *ForgetContainers) GetContainers() []uint64 {
 	return nil
 }
 
+// SetMissingBlocks replaces the row with the blocks of a container that no source has.
+type SetMissingBlocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
+	Locals        []uint64               `protobuf:"varint,2,rep,packed,name=locals,proto3" json:"locals,omitempty"` // in order; none: the row is deleted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMissingBlocks) Reset() {
+	*x = SetMissingBlocks{}
+	mi := &file_ompb_om_proto_msgTypes[134]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMissingBlocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMissingBlocks) ProtoMessage() {}
+
+func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[134]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
+func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+}
+
+func (x *SetMissingBlocks) GetContainer() uint64 {
+	if x != nil {
+		return x.Container
+	}
+	return 0
+}
+
+func (x *SetMissingBlocks) GetLocals() []uint64 {
+	if x != nil {
+		return x.Locals
+	}
+	return nil
+}
+
 // SetTokenKeys replaces the token keys; secrets are sealed with om's secret key.
 type SetTokenKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13910,7 +13979,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13922,7 +13991,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13935,7 +14004,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -13957,7 +14026,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13969,7 +14038,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13982,7 +14051,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -14027,7 +14096,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14039,7 +14108,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14052,7 +14121,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -14099,7 +14168,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14111,7 +14180,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14124,7 +14193,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -14143,7 +14212,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14155,7 +14224,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14168,7 +14237,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -14188,7 +14257,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14200,7 +14269,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14213,7 +14282,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -14240,7 +14309,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14252,7 +14321,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14265,7 +14334,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -14294,7 +14363,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14306,7 +14375,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14319,7 +14388,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14408,7 +14477,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14420,7 +14489,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14433,7 +14502,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SetUser) GetName() string {
@@ -14494,7 +14563,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14506,7 +14575,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14519,7 +14588,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14541,7 +14610,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14553,7 +14622,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14566,7 +14635,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *FindUser) GetName() string {
@@ -14601,7 +14670,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14613,7 +14682,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14626,7 +14695,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14660,7 +14729,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14672,7 +14741,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14685,7 +14754,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -14715,7 +14784,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +14796,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +14809,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *GetSecret) GetName() string {
@@ -14793,7 +14862,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14805,7 +14874,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14818,7 +14887,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -14862,7 +14931,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14874,7 +14943,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14887,7 +14956,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *AccessKey) GetId() string {
@@ -14937,7 +15006,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14949,7 +15018,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14962,7 +15031,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -14991,7 +15060,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15003,7 +15072,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15016,7 +15085,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -15049,7 +15118,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15061,7 +15130,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15074,7 +15143,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -15131,7 +15200,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15143,7 +15212,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15156,7 +15225,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -15190,7 +15259,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15202,7 +15271,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15215,7 +15284,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -15261,7 +15330,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15273,7 +15342,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15286,7 +15355,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -15437,7 +15506,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15449,7 +15518,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15462,7 +15531,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -15519,7 +15588,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15531,7 +15600,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15544,7 +15613,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15570,7 +15639,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15582,7 +15651,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15595,7 +15664,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15623,7 +15692,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15635,7 +15704,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15648,7 +15717,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -15734,7 +15803,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15746,7 +15815,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15759,7 +15828,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -15868,7 +15937,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15880,7 +15949,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15893,7 +15962,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -15943,7 +16012,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15955,7 +16024,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15968,7 +16037,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -16011,7 +16080,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16023,7 +16092,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16036,7 +16105,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Accident) GetUser() string {
@@ -16139,7 +16208,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16151,7 +16220,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16164,7 +16233,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -16276,7 +16345,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16288,7 +16357,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16301,7 +16370,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -16385,7 +16454,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16397,7 +16466,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16410,7 +16479,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -16442,7 +16511,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16454,7 +16523,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16467,7 +16536,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -16539,7 +16608,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16551,7 +16620,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16564,7 +16633,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16660,7 +16729,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16672,7 +16741,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16685,7 +16754,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -16731,7 +16800,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16743,7 +16812,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16756,7 +16825,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -16798,7 +16867,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16810,7 +16879,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16823,7 +16892,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -16885,7 +16954,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16897,7 +16966,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16910,7 +16979,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -16985,7 +17054,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16997,7 +17066,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17010,7 +17079,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -17062,7 +17131,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17074,7 +17143,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17087,7 +17156,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -17121,7 +17190,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17133,7 +17202,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17146,7 +17215,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -17198,7 +17267,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17210,7 +17279,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17223,7 +17292,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -17267,7 +17336,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17279,7 +17348,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17292,7 +17361,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -17336,7 +17405,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17348,7 +17417,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17361,7 +17430,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -17406,7 +17475,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17418,7 +17487,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17431,7 +17500,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -17471,7 +17540,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17483,7 +17552,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17496,7 +17565,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -17524,7 +17593,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17536,7 +17605,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17549,7 +17618,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17635,7 +17704,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17647,7 +17716,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17660,7 +17729,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -17694,7 +17763,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17706,7 +17775,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17719,7 +17788,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -17781,7 +17850,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17793,7 +17862,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17806,7 +17875,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -17834,7 +17903,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17846,7 +17915,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17859,7 +17928,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -17895,7 +17964,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17907,7 +17976,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17920,7 +17989,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -17976,7 +18045,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17988,7 +18057,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18001,7 +18070,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -18031,7 +18100,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18043,7 +18112,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18056,7 +18125,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -18105,7 +18174,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18117,7 +18186,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18130,7 +18199,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -18159,7 +18228,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18171,7 +18240,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18184,7 +18253,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -18254,7 +18323,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18266,7 +18335,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18279,7 +18348,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -18309,7 +18378,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18321,7 +18390,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18334,7 +18403,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *Author) GetUser() string {
@@ -18381,7 +18450,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18393,7 +18462,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18406,7 +18475,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -18492,7 +18561,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18504,7 +18573,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18517,7 +18586,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -18558,7 +18627,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18570,7 +18639,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18583,7 +18652,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -18650,7 +18719,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18662,7 +18731,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18675,7 +18744,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -18740,7 +18809,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18752,7 +18821,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18765,7 +18834,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -18813,7 +18882,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18825,7 +18894,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18838,7 +18907,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -18901,7 +18970,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18913,7 +18982,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18926,7 +18995,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -18962,7 +19031,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18974,7 +19043,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18987,7 +19056,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -19015,7 +19084,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19027,7 +19096,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19040,7 +19109,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -19071,7 +19140,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19083,7 +19152,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19096,7 +19165,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -19164,7 +19233,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19176,7 +19245,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19189,7 +19258,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -19396,7 +19465,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19408,7 +19477,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19421,7 +19490,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *Removal) GetKey() string {
@@ -19524,7 +19593,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19536,7 +19605,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19549,7 +19618,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -19611,7 +19680,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19623,7 +19692,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19666,7 +19735,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19678,7 +19747,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19691,7 +19760,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -19739,7 +19808,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19751,7 +19820,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19764,7 +19833,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -19794,7 +19863,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19806,7 +19875,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19819,7 +19888,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -19870,7 +19939,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19882,7 +19951,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19895,7 +19964,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -19968,7 +20037,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\"\xb0?\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\"\x85@\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -20100,7 +20169,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12O\n" +
 	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12Y\n" +
-	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\x06\x82\xb5\x18\x02\b\x02H\x00R\x12resumeAfterRestore\x12F\n" +
+	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\x06\x82\xb5\x18\x02\b\x02H\x00R\x12resumeAfterRestore\x12S\n" +
+	"\x12set_missing_blocks\x18\xed\x04 \x01(\v2\x1a.ozone.om.SetMissingBlocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10setMissingBlocks\x12F\n" +
 	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\x06\x82\xb5\x18\x02\b\x02H\x00R\fexpectBackup\x12B\n" +
 	"\vcheck_store\x18\xbc\x05 \x01(\v2\x14.ozone.om.CheckStoreB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\n" +
 	"checkStore\x12C\n" +
@@ -21272,7 +21342,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10ForgetContainers\x12\x1e\n" +
 	"\n" +
 	"containers\x18\x01 \x03(\x04R\n" +
-	"containers\"<\n" +
+	"containers\"H\n" +
+	"\x10SetMissingBlocks\x12\x1c\n" +
+	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x16\n" +
+	"\x06locals\x18\x02 \x03(\x04R\x06locals\"<\n" +
 	"\fSetTokenKeys\x12,\n" +
 	"\x04keys\x18\x01 \x03(\v2\x18.ozone.om.SealedTokenKeyR\x04keys\"v\n" +
 	"\x0eSealedTokenKey\x12\x0e\n" +
@@ -21837,7 +21910,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 225)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 226)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -21978,122 +22051,123 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ForgetNode)(nil),                // 136: ozone.om.ForgetNode
 	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
 	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
-	(*SetTokenKeys)(nil),              // 139: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 140: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 141: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 142: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 143: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 144: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 145: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 146: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 147: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 148: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 149: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 150: ozone.om.ListUsers
-	(*UserList)(nil),                  // 151: ozone.om.UserList
-	(*GetSecret)(nil),                 // 152: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 153: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 154: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 155: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 156: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 157: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 158: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 159: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 160: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 161: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 162: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 163: ozone.om.ForgetEvents
-	(*At)(nil),                        // 164: ozone.om.At
-	(*HistoryInfo)(nil),               // 165: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 166: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 167: ozone.om.AccidentList
-	(*Accident)(nil),                  // 168: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 169: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 170: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 171: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 172: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 173: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 174: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 175: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 176: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 177: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 178: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 179: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 180: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 181: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 182: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 183: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 184: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 185: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 186: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 187: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 188: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 189: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 190: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 191: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 192: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 193: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 194: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 195: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 196: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 197: ozone.om.Author
-	(*Setting)(nil),                   // 198: ozone.om.Setting
-	(*SettingChange)(nil),             // 199: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 200: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 201: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 202: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 203: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 204: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 205: ozone.om.ReplaceLocks
-	(*CopyFork)(nil),                  // 206: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 207: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 208: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 209: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 210: ozone.om.BeforeAppend
-	nil,                               // 211: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 212: ozone.om.ChangeTargets.Rules
-	nil,                               // 213: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 214: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 215: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 216: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 217: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 218: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 219: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 220: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 221: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 222: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 223: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 224: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 225: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 226: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 227: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 228: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 229: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 230: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 231: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 232: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 233: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 234: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 235: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 236: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 237: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 238: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 239: ozone.common.Error
-	(*BackupState)(nil),               // 240: ozone.om.BackupState
-	(*JobLease)(nil),                  // 241: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 242: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 243: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 244: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 245: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 246: ozone.common.Block
-	(*commonpb.Node)(nil),             // 247: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 248: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 249: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 250: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 251: ozone.om.JobStatus
-	(*Finding)(nil),                   // 252: ozone.om.Finding
-	(*ReplicationRule)(nil),           // 253: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 254: google.protobuf.FieldOptions
+	(*SetMissingBlocks)(nil),          // 139: ozone.om.SetMissingBlocks
+	(*SetTokenKeys)(nil),              // 140: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 141: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 142: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 143: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 144: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 145: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 146: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 147: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 148: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 149: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 150: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 151: ozone.om.ListUsers
+	(*UserList)(nil),                  // 152: ozone.om.UserList
+	(*GetSecret)(nil),                 // 153: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 154: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 155: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 156: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 157: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 158: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 159: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 160: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 161: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 162: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 163: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 164: ozone.om.ForgetEvents
+	(*At)(nil),                        // 165: ozone.om.At
+	(*HistoryInfo)(nil),               // 166: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 167: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 168: ozone.om.AccidentList
+	(*Accident)(nil),                  // 169: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 170: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 171: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 172: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 173: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 174: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 175: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 176: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 177: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 178: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 179: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 180: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 181: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 182: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 183: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 184: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 185: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 186: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 187: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 188: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 189: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 190: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 191: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 192: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 193: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 194: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 195: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 196: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 197: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 198: ozone.om.Author
+	(*Setting)(nil),                   // 199: ozone.om.Setting
+	(*SettingChange)(nil),             // 200: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 201: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 202: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 203: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 204: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 205: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 206: ozone.om.ReplaceLocks
+	(*CopyFork)(nil),                  // 207: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 208: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 209: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 210: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 211: ozone.om.BeforeAppend
+	nil,                               // 212: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 213: ozone.om.ChangeTargets.Rules
+	nil,                               // 214: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 215: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 216: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 217: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 218: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 219: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 220: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 221: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 222: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 223: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 224: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 225: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 226: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 227: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 228: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 229: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 230: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 231: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 232: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 233: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 234: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 235: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 236: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 237: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 238: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 239: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 240: ozone.common.Error
+	(*BackupState)(nil),               // 241: ozone.om.BackupState
+	(*JobLease)(nil),                  // 242: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 243: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 244: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 245: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 246: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 247: ozone.common.Block
+	(*commonpb.Node)(nil),             // 248: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 249: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 250: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 251: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 252: ozone.om.JobStatus
+	(*Finding)(nil),                   // 253: ozone.om.Finding
+	(*ReplicationRule)(nil),           // 254: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 255: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -22108,8 +22182,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	230, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	231, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	231, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	232, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	52,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
@@ -22143,374 +22217,375 @@ var file_ompb_om_proto_depIdxs = []int32{
 	114, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
 	117, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
 	118, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	147, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	148, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	149, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	150, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	152, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	156, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	155, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	148, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	149, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	150, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	151, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	153, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	157, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	156, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
 	127, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
 	129, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
 	130, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
 	131, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
 	132, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	142, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	143, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	144, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	161, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	163, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	143, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	144, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	145, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	162, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	164, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
 	133, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
 	135, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
 	136, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
 	137, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
 	138, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
 	134, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	139, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	140, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	23,  // 71: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	22,  // 72: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
 	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	232, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	233, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	110, // 77: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	124, // 78: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	145, // 79: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	146, // 79: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	122, // 80: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	233, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	234, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	235, // 83: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	236, // 84: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	237, // 85: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	238, // 86: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	169, // 87: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	166, // 88: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	174, // 89: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	176, // 90: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	178, // 91: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	179, // 92: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	180, // 93: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	181, // 94: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	182, // 95: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	183, // 96: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	184, // 97: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	188, // 98: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	191, // 99: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	200, // 100: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	203, // 101: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	205, // 102: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	194, // 103: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	195, // 104: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	196, // 105: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	206, // 106: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 107: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	239, // 108: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 109: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 110: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 111: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 112: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 113: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	53,  // 114: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	58,  // 115: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	55,  // 116: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 117: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	66,  // 118: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	69,  // 119: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	71,  // 120: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	75,  // 121: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	77,  // 122: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	106, // 123: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	102, // 124: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 125: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	146, // 126: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	151, // 127: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 128: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	82,  // 129: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	87,  // 130: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	92,  // 131: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	115, // 132: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 133: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	240, // 134: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	162, // 135: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	96,  // 136: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	157, // 137: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 138: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	108, // 139: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	241, // 140: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	242, // 141: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	243, // 142: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 143: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	170, // 144: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	167, // 145: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	175, // 146: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	177, // 147: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	186, // 148: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	185, // 149: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	189, // 150: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	201, // 151: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	204, // 152: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	244, // 153: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 154: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 155: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 156: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 157: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 158: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 159: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 160: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 161: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 162: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 163: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	211, // 164: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 165: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	165, // 166: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	193, // 167: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 168: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 169: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 170: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 171: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 172: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 173: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 174: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 175: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 176: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 177: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 178: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	187, // 179: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 180: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	245, // 181: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	212, // 182: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 183: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	213, // 184: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 185: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 186: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	214, // 187: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 188: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 189: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	215, // 190: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	216, // 191: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	217, // 192: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 193: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	210, // 194: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 195: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 196: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	246, // 197: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 198: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 199: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 200: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 201: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 202: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	202, // 203: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 204: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 205: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 206: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	246, // 207: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 208: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 209: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 210: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 211: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 212: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	164, // 213: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 214: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 215: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	218, // 216: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	247, // 217: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	248, // 218: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 219: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 220: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 221: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 222: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 223: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 224: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 225: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 226: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 227: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	239, // 228: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 229: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 230: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 231: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 232: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 233: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 234: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 235: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 236: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 237: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	164, // 238: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 239: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 240: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 241: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 242: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	219, // 243: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 244: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 245: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 246: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 247: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 248: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 249: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 250: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 251: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 252: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 253: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 254: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 255: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 256: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 257: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 258: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	14,  // 259: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 260: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 261: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	246, // 262: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 263: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	246, // 264: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 265: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 266: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 267: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 268: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 269: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 270: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 271: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 272: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 273: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 274: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 275: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	78,  // 276: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	249, // 277: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	247, // 278: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	248, // 279: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	249, // 280: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	249, // 281: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	246, // 282: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	250, // 283: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 284: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	248, // 285: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	250, // 286: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 287: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 288: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	247, // 289: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 290: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	220, // 291: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 292: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	221, // 293: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	222, // 294: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	223, // 295: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 296: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 297: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 298: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 299: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 300: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 301: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 302: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	224, // 303: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	225, // 304: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 305: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	249, // 306: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 307: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 308: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 309: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	247, // 310: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 311: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 312: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	112, // 313: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 314: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 315: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	251, // 316: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 317: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 318: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 319: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 320: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 321: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	252, // 322: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	3,   // 323: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 324: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	248, // 325: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	250, // 326: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	247, // 327: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	248, // 328: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	140, // 329: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	249, // 330: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	141, // 331: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	146, // 332: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 333: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	154, // 334: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	153, // 335: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	153, // 336: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	159, // 337: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 338: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 339: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	160, // 340: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	187, // 341: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 342: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	167, // 343: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	168, // 344: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 345: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	164, // 346: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	164, // 347: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	172, // 348: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	171, // 349: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	171, // 350: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	171, // 351: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	171, // 352: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	171, // 353: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	173, // 354: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 355: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	239, // 356: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 357: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	173, // 358: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	239, // 359: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 360: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 361: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	164, // 362: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 363: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 364: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 365: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 366: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	186, // 367: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 368: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	164, // 369: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	164, // 370: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	190, // 371: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 372: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 373: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 374: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	164, // 375: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 376: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	192, // 377: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	192, // 378: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 379: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 380: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	212, // 381: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	242, // 382: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	197, // 383: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	198, // 384: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 385: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	164, // 386: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	164, // 387: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	226, // 388: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	227, // 389: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	197, // 390: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 391: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 392: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	228, // 393: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 394: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	229, // 395: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 396: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	187, // 397: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 398: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	253, // 399: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 400: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 401: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 402: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	239, // 403: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	197, // 404: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	202, // 405: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	202, // 406: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	254, // 407: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	254, // 408: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 409: ozone.om.operation:type_name -> ozone.om.Operation
-	410, // [410:410] is the sub-list for method output_type
-	410, // [410:410] is the sub-list for method input_type
-	409, // [409:410] is the sub-list for extension type_name
-	407, // [407:409] is the sub-list for extension extendee
-	0,   // [0:407] is the sub-list for field type_name
+	234, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	235, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	139, // 83: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	236, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	237, // 85: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	238, // 86: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	239, // 87: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	170, // 88: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	167, // 89: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	175, // 90: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	177, // 91: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	179, // 92: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	180, // 93: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	181, // 94: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	182, // 95: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	183, // 96: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	184, // 97: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	185, // 98: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	189, // 99: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	192, // 100: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	201, // 101: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	204, // 102: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	206, // 103: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	195, // 104: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	196, // 105: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	197, // 106: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	207, // 107: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 108: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	240, // 109: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 110: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 111: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 112: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 113: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 114: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	53,  // 115: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	58,  // 116: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	55,  // 117: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 118: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	66,  // 119: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	69,  // 120: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	71,  // 121: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	75,  // 122: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	77,  // 123: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	106, // 124: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	102, // 125: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 126: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	147, // 127: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	152, // 128: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 129: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	82,  // 130: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	87,  // 131: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	92,  // 132: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	115, // 133: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 134: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	241, // 135: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	163, // 136: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	96,  // 137: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	158, // 138: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 139: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	108, // 140: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	242, // 141: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	243, // 142: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	244, // 143: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 144: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	171, // 145: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	168, // 146: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	176, // 147: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	178, // 148: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	187, // 149: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	186, // 150: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	190, // 151: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	202, // 152: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	205, // 153: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	245, // 154: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 155: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 156: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 157: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 158: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 159: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 160: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 161: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 162: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 163: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 164: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	212, // 165: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 166: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	166, // 167: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	194, // 168: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 169: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 170: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 171: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 172: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 173: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 174: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 175: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 176: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 177: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 178: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 179: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	188, // 180: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 181: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	246, // 182: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	213, // 183: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 184: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	214, // 185: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 186: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 187: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	215, // 188: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 189: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 190: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	216, // 191: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	217, // 192: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	218, // 193: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 194: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	211, // 195: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 196: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 197: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	247, // 198: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 199: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 200: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 201: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 202: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 203: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	203, // 204: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 205: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 206: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 207: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	247, // 208: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 209: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 210: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 211: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 212: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 213: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	165, // 214: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 215: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 216: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	219, // 217: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	248, // 218: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	249, // 219: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 220: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 221: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 222: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 223: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 224: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 225: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 226: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 227: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 228: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	240, // 229: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 230: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 231: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 232: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 233: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 234: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 235: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 236: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 237: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 238: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	165, // 239: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 240: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 241: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 242: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 243: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	220, // 244: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 245: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 246: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 247: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 248: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 249: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 250: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 251: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 252: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 253: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 254: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 255: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 256: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 257: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 258: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 259: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	14,  // 260: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 261: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 262: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	247, // 263: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 264: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	247, // 265: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 266: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 267: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 268: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 269: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 270: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 271: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 272: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 273: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 274: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 275: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 276: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	78,  // 277: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	250, // 278: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	248, // 279: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	249, // 280: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	250, // 281: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	250, // 282: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	247, // 283: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	251, // 284: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 285: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	249, // 286: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	251, // 287: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 288: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 289: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	248, // 290: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 291: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	221, // 292: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 293: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	222, // 294: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	223, // 295: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	224, // 296: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 297: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 298: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 299: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 300: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 301: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 302: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 303: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	225, // 304: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	226, // 305: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 306: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	250, // 307: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 308: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 309: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 310: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	248, // 311: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 312: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 313: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	112, // 314: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 315: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 316: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	252, // 317: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 318: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 319: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 320: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 321: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 322: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	253, // 323: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	3,   // 324: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 325: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	249, // 326: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	251, // 327: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	248, // 328: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	249, // 329: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	141, // 330: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	250, // 331: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	142, // 332: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	147, // 333: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 334: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	155, // 335: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	154, // 336: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	154, // 337: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	160, // 338: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 339: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 340: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	161, // 341: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	188, // 342: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 343: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	168, // 344: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	169, // 345: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 346: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	165, // 347: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	165, // 348: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	173, // 349: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	172, // 350: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	172, // 351: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	172, // 352: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	172, // 353: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	172, // 354: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	174, // 355: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 356: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	240, // 357: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	14,  // 358: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 359: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	240, // 360: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 361: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 362: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 363: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 364: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 365: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 366: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 367: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 368: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 369: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 370: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 371: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 372: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 373: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 374: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 375: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 376: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 377: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 378: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 379: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 380: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 381: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	213, // 382: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	243, // 383: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	198, // 384: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	199, // 385: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 386: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	165, // 387: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	165, // 388: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	227, // 389: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	228, // 390: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	198, // 391: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 392: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 393: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	229, // 394: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 395: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	230, // 396: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 397: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 398: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 399: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	254, // 400: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 401: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 402: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 403: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	240, // 404: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	198, // 405: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	203, // 406: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	203, // 407: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	255, // 408: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	255, // 409: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 410: ozone.om.operation:type_name -> ozone.om.Operation
+	411, // [411:411] is the sub-list for method output_type
+	411, // [411:411] is the sub-list for method input_type
+	410, // [410:411] is the sub-list for extension type_name
+	408, // [408:410] is the sub-list for extension extendee
+	0,   // [0:408] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22606,6 +22681,7 @@ func file_ompb_om_proto_init() {
 		(*Request_GetBackup)(nil),
 		(*Request_GetBackupState)(nil),
 		(*Request_ResumeAfterRestore)(nil),
+		(*Request_SetMissingBlocks)(nil),
 		(*Request_ExpectBackup)(nil),
 		(*Request_CheckStore)(nil),
 		(*Request_RecordCheck)(nil),
@@ -22718,27 +22794,27 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[78].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[142].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[159].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[143].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[160].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[193].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[194].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[197].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[203].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[198].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[204].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   225,
+			NumMessages:   226,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -490,6 +490,19 @@ func TestTargetKeepsItsVersions(t *testing.T) {
 	}
 }
 
+func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
+	t.Parallel()
+	a, b, c := ozone(t).create(true), ozone(t).create(true), ozone(t).create(true)
+	b.replicateTo(c.url)
+	b.settle(0)
+	a.replicateTo(b.url)
+	a.put("key", "content")
+	a.settle(0)
+	if got := replication.Summary(b.target()); strings.Contains(got, "up to date") || !strings.Contains(got, "left out") {
+		t.Error(got)
+	}
+}
+
 // TestSecondDirectionSendsNoReplicas adds it while a newer object has not arrived. What was imported is sent, though.
 func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	t.Parallel()
@@ -507,7 +520,7 @@ func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	b.put("seeded", "old", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceMTime: time.Now().Add(-time.Hour), ReplicationRequest: true}})
 	a.put("seeded", "newer")
 	b.replicateTo(a.url)
-	if b.settle(1); !strings.Contains(replication.Summary(b.target()), "2 existing replicas were left out") {
+	if b.settle(1); !strings.Contains(replication.Summary(b.target()), "2 copies from other stores were left out") {
 		t.Error(replication.Summary(b.target()))
 	}
 	l.set(func() { l.down = false })

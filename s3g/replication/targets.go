@@ -196,7 +196,7 @@ func Summary(t client.Target) string {
 		state = fmt.Sprintf("copying existing objects, %d changes waiting", t.Waiting)
 	case !t.Oldest.IsZero():
 		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
-	case t.Doubt != "":
+	case t.Doubt != "" || t.LeftOut > 0:
 		state = "nothing waits"
 	}
 	if t.Doubt != "" {
@@ -206,7 +206,8 @@ func Summary(t client.Target) string {
 		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)
 	}
 	if t.LeftOut > 0 {
-		state += fmt.Sprintf("; %d existing replicas were left out, and only a resync sends them", t.LeftOut)
+		state += fmt.Sprintf("; %d copies from other stores were left out: a resync sends those that the target lacks",
+			t.LeftOut)
 	}
 	if t.Trouble != "" {
 		state += "; " + t.Trouble

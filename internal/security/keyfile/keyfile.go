@@ -77,3 +77,7 @@ func New() []byte {
 	_, _ = rand.Read(key) // never fails, see crypto/rand
 	return []byte(hex.EncodeToString(key) + "\n")
 }
+
+// ServesKMS is a line among the keys of server-side encryption that has the effect of mini.s3g.kms.static. With that
+// line, the setting goes wherever the keys go, such as into a restored store.
+const ServesKMS = "use for aws:kms"

@@ -34,6 +34,7 @@ var ErrUnknownKey = errors.New("sse: no cluster key of that id")
 type Keyring struct {
 	ids  []string
 	keys map[string][]byte
+	kms  bool // see ServesKMS
 
 	mu      sync.Mutex
 	missing []string // see Missing
@@ -53,6 +54,10 @@ func ParseKeyring(text []byte) (*Keyring, error) {
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 || line[0] == '#' {
+			continue
+		}
+		if string(line) == keyfile.ServesKMS {
+			k.kms = true
 			continue
 		}
 		id, value, _ := strings.Cut(string(line), ":")
@@ -109,6 +114,9 @@ func NewKeyFile() []byte {
 	_, _ = rand.Read(id[:]) // never fails
 	return []byte(hex.EncodeToString(id[:]) + ":" + base64.StdEncoding.EncodeToString(key[:]) + "\n")
 }
+
+// ServesKMS reports whether the text of the keys has the line keyfile.ServesKMS.
+func (k *Keyring) ServesKMS() bool { return k.kms }
 
 // String returns the ids of the keys, not the keys.
 func (k *Keyring) String() string { return fmt.Sprint(k.ids) }

@@ -231,7 +231,7 @@ func (o *objectImport) onlyHere(ctx context.Context, v version, history bool) er
 	if err != nil || (history && !have.Replica) {
 		return err
 	} else if !have.Replica {
-		return o.found(ctx, o.difference(Kept, v, "a client has written it to Mini Ozone"), nil)
+		return o.found(ctx, o.difference(Kept, v, WrittenByClient), nil)
 	}
 	// The listing is not proof enough for a deletion: those of MinIO hide some keys.
 	if hidden, err := o.sourceHas(ctx, v); hidden || err != nil {

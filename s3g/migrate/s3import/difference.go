@@ -27,6 +27,9 @@ const (
 	Note    = "note"
 )
 
+// WrittenByClient is the reason of a Kept version that takes the place of nothing that the source has.
+const WrittenByClient = "a client has written it to Mini Ozone"
+
 // Difference is something in which the destination is not like the source.
 type Difference struct {
 	Kind     string

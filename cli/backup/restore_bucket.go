@@ -1,0 +1,116 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+)
+
+// bucketThreads is how many objects of a bucket are copied at a time.
+const bucketThreads = 16
+
+// restoreBucket runs a trial in a temporary folder, and imports one of its buckets into the running store.
+func (r *restoring) restoreBucket(ctx context.Context, address string, at *place.Place,
+	point *backup.Loaded) (err error) {
+	dir, err := os.MkdirTemp("", "ozone-restore-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
+	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
+	r.folders, r.ID, r.Incomplete = []string{dir}, conf.Default().String("ozone.om.node.id"), true
+	if _, err := r.restore(ctx, at, point); err != nil {
+		return err
+	}
+	from := s3import.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()}
+	settings, err := r.trialSettings(address, point, from)
+	if err != nil {
+		return err
+	}
+	trial, err := local.Start(ctx, local.Options{DataDir: dir, Conf: settings})
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, trial.Close()) }()
+	if _, err := trial.Client().GetBucket(ctx, client.S3Bucket(r.bucket), ""); err != nil {
+		return fmt.Errorf("%w in the point of %s", err, timeOf(point.Point))
+	}
+	from.URL = trial.Endpoint()
+	copied, err := r.importBucket(ctx, from)
+	return r.Done(err, "Bucket %s has all versions of %s again; %d were copied. Newer versions and delete markers "+
+		"have stayed.\n", r.bucket, timeOf(point.Point), copied)
+}
+
+// trialSettings returns the settings of a trial that reads a backup, and has a root user. Of the user's settings, which
+// may name the files and ports of the running store, it takes only those that are needed to decrypt.
+func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3import.Endpoint) (*conf.Config, error) {
+	given, err := r.Config()
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]string{"mini.backup.from": address, "mini.backup.password": backup.FromConf(given).Password}
+	if point.Files[0].Secure {
+		values["ozone.security.enabled"] = "true"
+		values["mini.s3g.root.access.key"], values["mini.s3g.root.secret.key"] = root.AccessKey, root.SecretKey
+	}
+	for _, key := range conf.Keys() {
+		needed := strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") ||
+			(strings.HasPrefix(key.Name, "ozone.s3g.sse.key") && point.Files[0].EncryptionKeys == nil)
+		if needed && key.Kind == conf.KindString && given.IsSet(key.Name) {
+			values[key.Name] = given.String(key.Name)
+		}
+	}
+	settings := conf.Default()
+	for key, value := range values {
+		if err := settings.Set(key, value, "restore"); err != nil {
+			return nil, err
+		}
+	}
+	return settings, nil
+}
+
+// importBucket returns how many versions it has copied. What only the running store has is no reason to fail.
+func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint) (copied int64, _ error) {
+	to := s3import.Endpoint{URL: r.endpoint, AccessKey: cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
+		SecretKey: cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"), SessionToken: r.Variable("AWS_SESSION_TOKEN")}
+	differences := 0
+	report := func(d s3import.Difference) {
+		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
+			return
+		}
+		if fmt.Fprintln(r.Err, d); d.Kind != s3import.Note && !d.Accepted {
+			differences++
+		}
+	}
+	var progress s3import.Progress
+	bar := cli.NewProgress(r.Err, -1, "restoring")
+	defer bar.Close()
+	defer ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })()
+	// A trial has the id of its original, and the owner of a bucket may not read its quota.
+	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}
+	err := s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
+		Accept: accepted, Report: report}, &progress)
+	switch {
+	case err != nil && !errors.Is(err, s3import.Incomplete):
+		return 0, err
+	case differences > 0:
+		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the point as listed above. Delete newer "+
+			"objects and settings that are in the way, and repeat the command")
+	}
+	return progress.Copied.Load(), nil
+}
