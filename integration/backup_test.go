@@ -72,7 +72,7 @@ func (p *photos) check(endpoint string) {
 	for o := range s3.ListObjectsIter(p.t.Context(), "photos", minio.ListObjectsOptions{WithVersions: true}) {
 		check(p.t, o.Err)
 		listed++
-		whole := p.versions[[2]string{o.Key, o.VersionID}]
+		whole := p.versions[[2]string{o.Key, strings.ReplaceAll(o.VersionID, "-", "")}] // an import adds dashes
 		for _, from := range []int{len(whole) / 2, 0} {
 			get := minio.GetObjectOptions{VersionID: o.VersionID}
 			if from > 0 {
@@ -438,9 +438,12 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 	admin := newOperator(t, "--om", store.om, "-D", backupPassword, "-D", "ozone.admin.key.file="+dir+"/store/admin.key",
 		"-D", "ozone.s3g.sse.key.file="+dir+"/store/sse.key")
 	p := newPhotos(admin, store.endpoint)
-	p.add(store.endpoint, 100<<10, 300<<10)
+	p.add(store.endpoint, 100<<10, 300<<10, 5)
 	admin.run("backup run --new " + dir + "/usb")
 	for v := range p.versions {
+		if v[0] == "2" { // it must not be added a second time
+			continue
+		}
 		check(t, p.client(store.endpoint).RemoveObject(t.Context(), "photos", v[0], minio.RemoveObjectOptions{VersionID: v[1]}))
 	}
 	p.add(store.endpoint, 1, 2, 3)

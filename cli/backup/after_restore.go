@@ -76,6 +76,29 @@ func awaitChecks(ctx context.Context, s *cli.Session, c *client.Client) (waited 
 	}
 }
 
+// awaitCopies waits while om can give the data more redundancy. A restore fetches only one copy from the backup.
+func awaitCopies(ctx context.Context, s *cli.Session, c *client.Client) error {
+	for polls := 0; ; polls++ {
+		steps, err := c.Plan(ctx, nil) // first, because a step becomes an order
+		if err != nil {
+			return err
+		}
+		report, err := c.Replication(ctx)
+		switch {
+		case err != nil || report.ByHealth["UNDER_REPLICATED"] == 0:
+			return err
+		case !report.Running || (report.Orders == 0 && len(steps) == 0):
+			fmt.Fprintln(s.Err, `Warning: some objects have too few copies. See "ozone admin status".`)
+			return nil
+		case polls == 10:
+			fmt.Fprintln(s.Err, "Waiting until all objects have their further copies.")
+		}
+		if !ticks.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
 // reportEnd fails if the restore has ended without some objects.
 func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	lost := func(client.MissingObject) error {
@@ -89,6 +112,9 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 		if err = cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost)); err == nil {
 			again, err = awaitChecks(ctx, s, c)
 		}
+	}
+	if err == nil {
+		err = awaitCopies(ctx, s, c)
 	}
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
 }

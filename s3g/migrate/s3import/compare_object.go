@@ -76,7 +76,7 @@ func (o *objectImport) compare(ctx context.Context) error {
 	}
 	places := map[string]int{}
 	for i, v := range others {
-		places[v.ID] = i
+		places[versionid.Dashed(v.ID)] = i // the original of a restored source has the same ids, without dashes
 	}
 	misplaced := o.misplaced(places)
 	for n := range o.source {
@@ -89,7 +89,7 @@ func (o *objectImport) compare(ctx context.Context) error {
 		var err error
 		if found {
 			err = o.compareVersion(ctx, v, others[i], misplaced[second(v.Date).Unix()])
-			delete(places, others[i].ID)
+			delete(places, versionid.Dashed(others[i].ID))
 		} else {
 			err = o.found(ctx, o.difference(Missing, v), func() error { return o.copy(ctx, v) })
 		}
