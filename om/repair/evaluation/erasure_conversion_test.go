@@ -1,0 +1,66 @@
+package evaluation
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// shardsOf returns sound shards of a scheme, which were compared with om's list.
+func shardsOf(t *testing.T, s ompb.Scheme) (shards []Shard) {
+	for i := range s.Shards() {
+		r := parse(t, fmt.Sprint("shard", i, " closed"))
+		r.Compared = true
+		shards = append(shards, Shard{Replica: r, Encoding: s.Encoding(), Number: i})
+	}
+	return shards
+}
+
+func closedContainer(t *testing.T, replicas ...string) Container {
+	c := Container{Info: &ompb.ContainerInfo{Id: 1, State: dnpb.ContainerState_CLOSED}, Factor: 3, Listed: true}
+	for _, r := range replicas {
+		c.Replicas = append(c.Replicas, parse(t, r))
+	}
+	return c
+}
+
+func orders(c Container, kind Kind) bool {
+	return slices.ContainsFunc(Evaluate(c).Actions, func(a Action) bool { return a.Kind == kind })
+}
+
+func TestOneDoubtfulShardKeepsTheReplicas(t *testing.T) {
+	scheme := ompb.Scheme{Data: 2, Parity: 2}
+	for _, doubt := range []string{"", "uncompared", "stale", "dead", "unhealthy", "open"} {
+		shards := shardsOf(t, scheme)
+		if doubt != "uncompared" {
+			shards[3].Replica = parse(t, "shard3 closed "+doubt)
+		}
+		shards[3].Compared = doubt != "uncompared"
+		before := closedContainer(t, "a closed", "b closed", "c closed")
+		before.Goal.Scheme, before.Strays = scheme, shards
+		after := closedContainer(t, "a closed extra")
+		after.Goal.Scheme, after.Info.Encoding, after.Shards = scheme, scheme.Encoding(), shards
+		switches, deletes := orders(before, Switch), orders(after, Delete)
+		if want := doubt == ""; switches != want || deletes != want {
+			t.Errorf("%q: switches to the shards: %v, deletes the replicas: %v", doubt, switches, deletes)
+		}
+	}
+}
+
+// Before the fence, a slow writer may still commit a block that only some datanodes have.
+func TestWhatWaitsForTheFence(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		degraded, scheme := closedContainer(t), ompb.Scheme{Data: 3, Parity: 2}
+		degraded.Info.Fenced, degraded.Info.Encoding, degraded.Shards = fenced, scheme.Encoding(), shardsOf(t, scheme)
+		degraded.Shards[0].Replica, degraded.Shards[1].Replica = parse(t, "x dead"), parse(t, "y dead")
+		degraded.Goal = Goal{Scheme: ompb.Scheme{Data: 2, Parity: 1}, Fits: true}
+		empty := closedContainer(t, "a blocks=0", "b blocks=0", "c dead decommissioning")
+		empty.Info.Fenced, empty.Listed = fenced, false
+		if converts, drops := orders(degraded, Encode), orders(empty, Remove); converts != fenced || drops != fenced {
+			t.Errorf("fenced: %v, converts: %v, drops the dead member: %v", fenced, converts, drops)
+		}
+	}
+}
