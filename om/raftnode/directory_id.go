@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,7 +37,7 @@ func readID(dir string) (string, error) {
 	}
 	text := string(stored[:max(len(stored)-len(checksumLine("")), 0)])
 	if string(stored) != text+checksumLine(text) {
-		return "", errDamagedID
+		return "", cmp.Or(dataformat.CheckDir(dir), errDamagedID)
 	}
 	return strings.TrimSpace(strings.TrimPrefix(text, formatLine())), nil
 }

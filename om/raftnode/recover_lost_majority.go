@@ -103,8 +103,10 @@ func onlyMember(id string) raft.Configuration {
 // withStores opens the state in dir without joining the group.
 func withStores(dir string, use func(*Node, storedState) error) (err error) {
 	id, err := readID(dir)
-	if err != nil {
+	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s is not the metadata directory of an om: %w", dir, err)
+	} else if err != nil {
+		return err
 	}
 	n := &Node{cfg: offline(dir, id)}
 	defer func() { err = errors.Join(err, n.closeStores()) }()
