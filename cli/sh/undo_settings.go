@@ -51,6 +51,14 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
 			o.countSetting(step))
+		if step.Setting == ompb.SettingRules && !dryRun && step.Stays == "" {
+			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
+				u.bucket.Name)
+		}
+	}
+	if o.settings > 0 && u.options.By != "" {
+		fmt.Fprintf(u.s.Out, "What other callers or lifecycle rules have done under these settings stays; "+
+			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
 	}
 	if o.preview && o.settings > 0 && u.options.By == "" {
 		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by or --keep-settings.")

@@ -17,6 +17,7 @@ type edit struct {
 
 	getsID   bool          // the new version gets an id from om
 	byDate   bool          // the new version goes where its date belongs; otherwise it becomes the newest
+	afterNs  int64         // the newest version also gets a later order than this
 	appended *ompb.KeyInfo // blocks and parts that a change in place adds
 	bypass   bool          // the caller may bypass a GOVERNANCE retention
 	prepaid  amount        // the share of new that the usage counts already, as parts of an upload
@@ -167,7 +168,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	}
 	if !e.byDate {
 		// After an append, the date of the newest version is later than its order.
-		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1, newest.GetModifiedNs()+1)
+		v.OrderNs = max(v.OrderNs, newest.GetOrderNs()+1, newest.GetModifiedNs()+1, e.afterNs+1)
 	}
 	if why.replicates && c.replicatesVersions(b) { // targets sort versions by date, and must find the same order
 		v.ModifiedNs = v.OrderNs

@@ -86,6 +86,15 @@ func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) 
 	return n
 }
 
+// targetKeepsVersions reports whether a target gets the versions of a key, but not their removal. An undo can then
+// change what is current at the target only with a new version.
+func (c *call) targetKeepsVersions(b *ompb.BucketInfo, key string) bool {
+	return b.Versioning != "" && slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
+		rule := t.Rule(key, nil, true)
+		return rule != nil && !rule.Deletes
+	})
+}
+
 // dateBefore returns the date with which v is sent so that it comes before a newer version; 0: its own.
 func dateBefore(v *ompb.KeyInfo, newer int64) int64 {
 	if v.ModifiedNs < newer {

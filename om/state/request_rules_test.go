@@ -45,12 +45,17 @@ func TestOtherSiteCannotBringBackAVersionWhoseDeletionIsUnsent(t *testing.T) {
 	}
 }
 
-func TestUncoveredObjectReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
-	m := versionedMachine(t)
-	s := m.replicate("bkt", false)
+func (m *machine) replicateWithoutVersionDeletions(versions bool) *site {
+	s := m.replicate("bkt", versions)
 	m.must(changeTargets("bkt", &ompb.ChangeTargets{Change: &ompb.ChangeTargets_Rules_{Rules: &ompb.ChangeTargets_Rules{
 		Document: []byte("rules"), Rules: []*ompb.ReplicationRule{{Target: s.target.Id, DeleteMarkers: true}},
 	}}}))
+	return s
+}
+
+func TestUncoveredObjectReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
+	m := versionedMachine(t)
+	s := m.replicateWithoutVersionDeletions(false)
 	wantCopies := func(n int) {
 		t.Helper()
 		if s.receive(m, false, 0, func() bool { return false }); len(s.copies) != n {

@@ -58,7 +58,7 @@ func (k keyUndo) isImpersonated(v *ompb.KeyInfo) bool {
 // removalReplaces reports whether the removal of the copies is to take the place of a step for the current version.
 // That matters if the newest copy is dated ahead: a version above that copy would hide the copies that follow.
 func (k keyUndo) removalReplaces(step *ompb.UndoStep) bool {
-	if len(k.stored.copies) == 0 {
+	if len(k.stored.copies) == 0 || k.c.targetKeepsVersions(k.bucket, k.cur.key) {
 		return false
 	}
 	newest, next := k.c.newest(k.bucket, k.cur.key), k.stored.survivor

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -124,5 +126,39 @@ func TestExactUndoReplacesAForgedMarkerOfADeletedKey(t *testing.T) {
 	}
 	if v := m.must(ompb.New(&ompb.GetKey{Ref: ref("bkt"), Key: "k", VersionId: id})).GetKey().Key; v.Size != 10 {
 		t.Error(v)
+	}
+}
+
+// Such a target keeps what the attacker has written, so only a newer version makes the true content current there.
+func TestUndoReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
+	ahead := func(m *machine) string {
+		v := m.must(copied{date: m.now + int64(10*time.Minute), local: 2}.request()).GetKey().Key
+		return v.VersionId
+	}
+	for name, attack := range map[string]func(*machine) string{
+		"marker":     func(m *machine) string { return m.removed(remove("bkt", "k")).VersionId },
+		"version":    func(m *machine) string { return m.putAs("mallory", 2) },
+		"dated copy": ahead,
+	} {
+		for _, hidesTraces := range []bool{false, true} {
+			m := versionedMachine(t)
+			s := m.replicateWithoutVersionDeletions(true)
+			m.putAs("app", 10)
+			at := m.thisState()
+			id := attack(m)
+			if s.receive(m, false, 0, func() bool { return false }); hidesTraces {
+				m.removed(removeVersion("bkt", "k", id))
+			}
+			m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+			s.receive(m, false, 0, func() bool { return false })
+			newest := slices.MaxFunc(slices.Collect(maps.Values(s.copies)),
+				func(a, b siteCopy) int { return cmp.Compare(a.date, b.date) })
+			if v := m.must(get("bkt", "k")).GetKey().Key; v.Size != 10 || newest.content != copyOfVersion(v).content {
+				t.Errorf("%s, %v: the key has %v, and the target %v", name, hidesTraces, v, newest)
+			}
+			if steps := m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true}); steps > 0 {
+				t.Errorf("%s, %v: a repetition has %d steps", name, hidesTraces, steps)
+			}
+		}
 	}
 }

@@ -46,11 +46,12 @@ func (k keyUndo) step() *ompb.UndoStep {
 	if want.version == nil {
 		return k.stepForNewKey()
 	}
-	if !k.r.Exact && sameVersion(want.version, cur) { // only an exact undo cuts off appends
+	hiddenAtTarget := cur.GetCurrentSince() > to && !cur.ByUndo && k.c.targetKeepsVersions(k.bucket, cur.Key)
+	if !k.r.Exact && sameVersion(want.version, cur) && !hiddenAtTarget { // only an exact undo cuts off appends
 		return nil
 	}
 	step := k.restoreStep(want, to)
-	if sameObject(step.Version, cur) {
+	if sameObject(step.Version, cur) && !hiddenAtTarget {
 		return nil
 	}
 	overwritten := cur != nil && k.removal(want).GetOverwritten()

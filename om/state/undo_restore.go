@@ -79,19 +79,35 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 // Appends are cut only off a copy, because a shortened version would occupy the place of the whole one.
 func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
 	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
+	var atTarget int64
+	if c.targetKeepsVersions(b, v.Key) {
+		atTarget = c.latestPastOrder(b, v.Key)
+	}
 	if r.DeletedId == 0 && !r.OnlyContent {
 		var marker *ompb.KeyInfo
 		top := c.newest(b, v.Key)
 		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
 			marker, top = latest(c.findByOrder(b, v.Key, orderOf(top))), c.nextOlder(b, top)
 		}
-		if (orderOf(top).older(orderOf(v)) && sameObject(whole, v)) || sameObject(top, v) {
+		onTop := (orderOf(top).older(orderOf(v)) && sameObject(whole, v)) || sameObject(top, v)
+		if onTop && atTarget == 0 {
 			return c.putBack(b, whole, marker) // at most a delete marker hides the content
 		}
 		edits = c.putBack(b, whole, nil)
 	}
 	// The versions before the copy count as noncurrent from its date on, and lifecycle rules expire them.
-	return append(edits, edit{new: c.restoredCopy(b, v, true), getsID: true, event: notification.CreatedCopy})
+	v = c.restoredCopy(b, v, true)
+	return append(edits, edit{new: v, getsID: true, afterNs: atTarget, event: notification.CreatedCopy})
+}
+
+// latestPastOrder returns the highest order_ns of the past versions of a key.
+func (c *call) latestPastOrder(b *ompb.BucketInfo, key string) (ns int64) {
+	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, key))
+	defer it.Close()
+	for ok := it.Seek(nil); ok; ok = it.Next() {
+		ns = max(ns, table.Past.DecodeHead(it).OrderNs)
+	}
+	return ns
 }
 
 // putBack returns the edit that returns a past version to its place among the versions of its key, if it is missing,
