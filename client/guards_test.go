@@ -161,7 +161,7 @@ func TestReadersRemindOMOfAllTheirBlocks(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*kept)
 		defer cancel()
 		c.KeepBlocks(ctx, []*commonpb.Block{{Id: &commonpb.BlockID{Local: 1}}, {Id: &commonpb.BlockID{Local: 2}}}, kept)
-		if time.Since(last) > kept/3 {
+		if <-ctx.Done(); time.Since(last) > kept/3 {
 			t.Errorf("the last reminder in time was %v ago", time.Since(last))
 		}
 	})

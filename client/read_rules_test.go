@@ -1,0 +1,144 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// The reader finds its context ended and its queue closed at once, and notices either first.
+func TestACanceledReadNeverLooksComplete(t *testing.T) {
+	inWorld(t, newWorld(3, 3, 2), func(t *testing.T, c *Client) {
+		mustPut(t, c, key.Key, testBytes(1000, 1))
+		o := mustGetObject(t, c)
+		for range 100 {
+			ctx, cancel := context.WithCancel(t.Context())
+			r := c.ReadObject(ctx, o, 0, -1)
+			ready := r.Ready()
+			synctest.Wait()
+			cancel()
+			synctest.Wait()
+			got, err := io.ReadAll(r)
+			if _ = r.Close(); ready != nil || err == nil {
+				t.Fatalf("%d bytes were read: %v, %v", len(got), ready, err)
+			}
+		}
+	})
+}
+
+func mustGetObject(t *testing.T, c *Client) Object {
+	t.Helper()
+	o, err := c.GetObject(t.Context(), key, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func TestBlocksOfEveryLengthAreComparedWithOM(t *testing.T) {
+	w := newWorld(3, 3, 2)
+	inWorld(t, w, func(t *testing.T, c *Client) {
+		for n := 1; n <= 3*w.unit; n++ {
+			w.setFaults(nil)
+			mustPut(t, c, "k", testBytes(n, 1))
+			w.setFaults(func(int, bool) fault { return flipStored })
+			for _, off := range []int64{0, int64(n - 1)} {
+				if _, err := get(c, "k", off, -1); !errors.Is(err, ozerr.ChecksumMismatch) {
+					t.Errorf("%d bytes from %d on: %v", n, off, err)
+				}
+			}
+		}
+	})
+}
+
+// The reader knows the right datanodes, but each of them has another shard by now.
+func TestShardsMoveUnderAReader(t *testing.T) {
+	data := testBytes(usualUnit+1, 1)
+	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		mustPut(t, c, key.Key, data)
+		o := mustGetObject(t, c)
+		for _, where := range o.blocks.locations {
+			where.Nodes = slices.Concat(where.Nodes[1:], where.Nodes[:1])
+		}
+		r := c.ReadObject(t.Context(), o, 0, -1)
+		defer r.Close()
+		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
+			t.Errorf("%d bytes of %d, %v", len(got), len(data), err)
+		}
+	})
+}
+
+// omFunc is an om that answers with a function.
+type omFunc func(*ompb.Request) *ompb.Response
+
+func (f omFunc) Submit(_ context.Context, req *ompb.Request) (*ompb.Response, error) {
+	return f(req), nil
+}
+
+func TestOnlyTheListsOfTheSameVersionComeFromTheCache(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*ompb.KeyResult)
+		cached bool
+	}{
+		"generation": {func(r *ompb.KeyResult) { r.Key.Generation++ }, false},
+		"time":       {func(r *ompb.KeyResult) { r.Key.ModifiedNs += 1e9 }, false},
+		"ETag":       {func(r *ompb.KeyResult) { r.Key.Etag = "other" }, false},
+		"bucket":     {func(r *ompb.KeyResult) { r.Bucket.Id++ }, false},
+		"age":        {func(*ompb.KeyResult) { time.Sleep(largeObjectTTL + 1) }, false},
+		"legal hold": {func(r *ompb.KeyResult) { r.Key.LegalHold = true }, true},
+		"owner":      {func(r *ompb.KeyResult) { r.Key.Owner = "other" }, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			blocks := slices.Repeat([]*commonpb.Block{{}}, manyBlocks+1)
+			now := &ompb.KeyResult{Bucket: &ompb.BucketInfo{}, Key: &ompb.KeyInfo{Blocks: blocks[:manyBlocks]}}
+			c := New(omFunc(func(*ompb.Request) *ompb.Response {
+				return &ompb.Response{Result: &ompb.Response_Key{Key: proto.CloneOf(now)}}
+			}), nil, DefaultConfig())
+			defer c.Close()
+			mustGetObject(t, c)
+			test.change(now)
+			now.Key.Blocks = blocks
+			got, want := mustGetObject(t, c), objectFrom(now)
+			if cached := len(got.blocks.blocks) == manyBlocks; cached != test.cached {
+				t.Errorf("with another %s, the blocks come from the cache: %t", name, cached)
+			}
+			if got.blocks, want.blocks = (blockList{}), (blockList{}); !reflect.DeepEqual(got, want) {
+				t.Errorf("with another %s, the object is %+v", name, got)
+			}
+		})
+	}
+}
+
+func TestAPageOfPrefixesIsNotSkipped(t *testing.T) {
+	c := New(omFunc(func(req *ompb.Request) *ompb.Response {
+		switch prefixes := []string{"a/"}; {
+		case req.GetListKeys().GetAfter() != "", req.GetListVersions().GetAfterKey() != "":
+			return &ompb.Response{}
+		case req.GetListKeys() != nil:
+			page := &ompb.KeyList{CommonPrefixes: prefixes, Truncated: true, Next: "a/"}
+			return &ompb.Response{Result: &ompb.Response_Keys{Keys: page}}
+		default:
+			page := &ompb.VersionList{CommonPrefixes: prefixes, Truncated: true, NextKey: "a/"}
+			return &ompb.Response{Result: &ompb.Response_Versions{Versions: page}}
+		}
+	}), nil, DefaultConfig())
+	defer c.Close()
+	if l, err := c.ListObjects(t.Context(), key.BucketRef, ListOptions{}); len(l.CommonPrefixes) != 1 {
+		t.Errorf("keys: %v, %v", l, err)
+	}
+	if l, err := c.ListVersions(t.Context(), key.BucketRef, VersionListOptions{}); len(l.CommonPrefixes) != 1 {
+		t.Errorf("versions: %v, %v", l, err)
+	}
+}

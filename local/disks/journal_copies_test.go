@@ -1,0 +1,98 @@
+package disks
+
+import (
+	"os"
+	"testing"
+)
+
+// Some labels may have the proposal, and name a copy that would miss the entry.
+func TestNoEntryIsAcknowledgedDuringAProposal(t *testing.T) {
+	s := newShelf(t, 3)
+	if !s.set.auth.propose(new(s.set.auth.draft())) {
+		t.Fatal("the proposal is refused")
+	}
+	if s.append(1, 10); !s.set.auth.settled() {
+		t.Error("the proposal is still open")
+	}
+}
+
+// The disk stalls after the writer has found all copies current, and may answer again before the writer looks next.
+func TestACopyCannotMissAWriteAndStayCurrent(t *testing.T) {
+	s := newShelf(t, 3)
+	defer s.hang(1)()
+	s.disk(1).giveUp()
+	if s.set.addBasePart(t.Context(), 3, 0, []byte("part"), false) == nil && s.set.journal.current[s.disk(1)] {
+		t.Error("the copy has missed a part of a base")
+	}
+	if s.set.onCopies(t.Context(), true, func(*Disk) error { return nil }); s.set.journal.current[s.disk(1)] {
+		t.Error("the copy has missed an entry")
+	}
+}
+
+func TestABaseWithoutItsLastPartReplacesNothing(t *testing.T) {
+	s := newShelf(t, 2)
+	j := s.set.Journal(t.Context())
+	for _, full := range [][]int{{1}, {1, 2}} {
+		s.must(j.AddBasePart(3, 0, []byte("first"), false))
+		s.fill(true, full...)
+		if err := j.AddBasePart(3, 1, []byte("last"), true); err == nil || s.set.journal.base() > 0 {
+			t.Fatalf("with the full disks %v, the base is at %d: %v", full, s.set.journal.base(), err)
+		}
+		s.fill(false, full...)
+	}
+	s.starts()
+}
+
+func TestAStartCompletesShortFiles(t *testing.T) {
+	s := newShelf(t, 2)
+	s.must(s.writeBase(t.Context()))
+	s.append(2, fileBytes)
+	names := s.set.journal.names()
+	s.stop()
+	for _, name := range names {
+		s.must(os.Truncate(s.path(1, journalDir, name), 10))
+	}
+	s.must(s.start(t.Context())) // without a read, which would repair the files too
+	s.stop()
+	s.must(os.RemoveAll(s.path(2, journalDir)))
+	s.starts()
+}
+
+// A copy that is absent may still have the file, so an incomplete one must not take its place.
+func TestANewCopyNeedsEveryFile(t *testing.T) {
+	s := newShelf(t, 4)
+	s.append(2, fileBytes)
+	for _, disk := range s.copies() {
+		s.flip(s.path(disk, journalDir, logName(1)), 30)
+	}
+	spare := s.disk(others(4, s.copies()...)[0])
+	if len(s.set.completeCopies(t.Context(), []*Disk{spare})) > 0 {
+		t.Error("the new copy counts as complete")
+	}
+}
+
+func TestEveryEntryAfterTheBaseIsKept(t *testing.T) {
+	for name, forget := range map[string]func(*journal){"trim": (*journal).trim, "drop": (*journal).dropPrevious} {
+		for base := uint64(1); base <= 10; base++ {
+			j := journal{tail: logName(10), files: map[string]int64{
+				logName(1): 1, logName(4): 1, logName(7): 1, partName(base, 0) + lastPart: 1,
+			}}
+			next := j.logWith(base + 1)
+			if forget(&j); j.base() != base || j.logWith(base+1) != next {
+				t.Errorf("with a base at %d, %s leaves %v", base, name, j.names())
+			}
+		}
+	}
+}
+
+// The tables may have entries that the recovered journal lacks.
+func TestARecoveryForgetsTheTables(t *testing.T) {
+	s := newShelf(t, 2)
+	s.must(s.set.SetTables(t.Context(), "tables"))
+	s.only(1)
+	_, err := Recover(t.Context(), s.o, "")
+	s.must(err)
+	if s.starts(); s.set.Tables() != "" {
+		t.Errorf("the tables are %q", s.set.Tables())
+	}
+}
