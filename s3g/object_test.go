@@ -2,6 +2,7 @@ package s3g_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -161,5 +162,43 @@ func TestAnonymousOverrides(t *testing.T) {
 	expect(t, "HEAD", url+"/bucket/k?response-expires=x", "", 400, "")
 	if status, _, _ := answer(t, alice.request(t, "GET", url+"/bucket/k?response-content-type=text/html", "", nil)); status != 200 {
 		t.Errorf("signed: %d", status)
+	}
+}
+
+func TestDownloadResumesOnlyWithTheSameVersion(t *testing.T) {
+	_, bucket := serveSSE(t)
+	h, _ := expect(t, "PUT", bucket+"/k", "abc", 200, "", replicaOf("2001-01-01T00:00:01.5Z")...)
+	for version, status := range map[string]int{
+		h.Get("ETag"): 206, "W/" + h.Get("ETag"): 200, `"other"`: 200, "Mon, 01 Jan 2001 00:00:00 GMT": 200,
+		"Mon, 01 Jan 2001 00:00:01 GMT": 206, "Mon, 01 Jan 2001 00:00:02 GMT": 200,
+	} {
+		expect(t, "GET", bucket+"/k", "", status, "", "Range", "bytes=1-", "If-Range", version)
+	}
+}
+
+// The gateway refuses some entries, and om refuses others.
+func TestEachEntryOfADeletionHasItsOwnResult(t *testing.T) {
+	_, bucket := serveSSE(t)
+	entries := []struct{ condition, code string }{
+		{"<Size>-1</Size>", "InvalidArgument"},
+		{"<Size>0</Size>", "PreconditionFailed"},
+		{"<Size>3</Size>", ""},
+		{"<ETag>other</ETag>", "PreconditionFailed"},
+		{"<ETag>" + md5Hex("abc") + "</ETag>", ""},
+		{"<ETag>" + md5Hex("abc") + "</ETag><Size>4</Size>", "PreconditionFailed"},
+		{"<LastModifiedTime>Mon, 01 Jan 2001 00:00:00 GMT</LastModifiedTime>", "PreconditionFailed"},
+	}
+	doc := "<Delete>"
+	for i, e := range entries {
+		expect(t, "PUT", fmt.Sprint(bucket, "/", i), "abc", 200, "")
+		doc += fmt.Sprintf("<Object><Key>%d</Key>%s</Object>", i, e.condition)
+	}
+	doc += "</Delete>"
+	_, result := expect(t, "POST", bucket+"?delete", doc, 200, "", "Content-MD5", digestOf(doc))
+	for i, e := range entries {
+		status, _, _ := ask(t, "HEAD", fmt.Sprint(bucket, "/", i), "")
+		if between(result, fmt.Sprintf("<Key>%d</Key><Code>", i), "<") != e.code || (status == 404) != (e.code == "") {
+			t.Errorf("key %d with %s: %d after %s", i, e.condition, status, result)
+		}
 	}
 }

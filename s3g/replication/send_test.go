@@ -3,17 +3,18 @@ package replication
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -32,17 +33,22 @@ type scene struct {
 	object client.Object
 	err    error // of the lookup of the object
 
-	header  http.Header
-	content string
-	status  map[string]int // by method; 0: 200
-	writes  []string       // that the target has received
+	header   http.Header
+	content  string
+	status   map[string]int // by operation; 0: 200
+	writes   []string       // that the target has received
+	received string         // the text of all requests
+
+	leaseEndsDuring, leaseEndsAfter string // operations
+	endLease                        func()
 }
 
 func newScene() *scene {
 	s := &scene{change: client.Unsent{Key: "key", Scanned: true}, content: "THEM", status: map[string]int{},
 		header: http.Header{"Content-Length": {"4"}, "Etag": {`"theirs"`}, "Content-Type": {"text/plain"}},
-		target: &ompb.ReplicationTarget{BucketId: 1, Address: &ompb.TargetAddress{Bucket: "bucket"},
-			Rules: []*ompb.ReplicationRule{{Deletes: true, DeleteMarkers: true}}}}
+		target: &ompb.ReplicationTarget{Id: 1, BucketId: 1,
+			Address: &ompb.TargetAddress{Url: "http://target", Bucket: "bucket", Region: "r", AccessKey: "a", Secret: "s"},
+			Rules:   []*ompb.ReplicationRule{{Deletes: true, DeleteMarkers: true}}}}
 	s.object.Bucket.ID, s.object.Size, s.object.ETag, s.object.Modified = 1, 4, "ours", time.Unix(1_700_000_000, 5e8)
 	s.object.Meta.Headers = map[string]string{"Content-Type": "text/plain"}
 	s.dated(-time.Second)
@@ -58,6 +64,19 @@ func (s *scene) deleted() { s.change.Removed, s.err = true, ozerr.KeyNotFound }
 
 func (s *scene) versioned() {
 	s.target.Address.Versions, s.change.VersionID = true, "01234567-0123-0123-0123-0123456789ab"
+}
+
+// copied gives the target the content.
+func (s *scene) copied() { s.header.Set("Etag", s.object.ETag) }
+
+func (s *scene) inParts() {
+	s.change.Written, s.object.Parts = true, []client.Part{{Number: 1, Size: 4, ETag: s.object.ETag}}
+}
+
+// newMarker makes the version a delete marker, which the target neither has nor keeps.
+func (s *scene) newMarker() {
+	s.versioned()
+	s.object.DeleteMarker, s.err, s.status["HEAD"] = true, ozerr.KeyNotFound, http.StatusNotFound
 }
 
 func (s *scene) Submit(context.Context, *ompb.Request) (*ompb.Response, error) {
@@ -77,36 +96,67 @@ func (s *scene) ReadObject(context.Context, client.Object, int64, int64) client.
 	return readyReader{strings.NewReader("OURS")}
 }
 
+// operationOf returns the method of a request, or its step of an upload, or the document that it writes.
+func operationOf(r *http.Request) string {
+	for parameter, name := range map[string]string{"uploads": "begin", "partNumber": "part", "tagging": "tags",
+		"retention": "retention", "legal-hold": "hold"} {
+		if r.URL.Query().Has(parameter) && r.Method != http.MethodGet {
+			return name
+		}
+	}
+	if r.URL.Query().Has("uploadId") {
+		return map[string]string{http.MethodPost: "complete", http.MethodDelete: "abort"}[r.Method]
+	}
+	return r.Method
+}
+
 // RoundTrip is the target. Like MinIO, it drops a slash at the beginning of a key.
 func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
+	operation := operationOf(r)
+	if operation == s.leaseEndsDuring {
+		s.endLease()
+	}
+	request, err := httputil.DumpRequest(r, true)
+	if err != nil {
+		return nil, err
+	}
+	if s.received += string(request); operation == s.leaseEndsAfter {
+		s.endLease()
+	}
+	if !slices.Contains([]string{"GET", "HEAD", "begin", "abort"}, operation) {
+		s.writes = append(s.writes, operation)
+	}
 	w := httptest.NewRecorder()
 	maps.Copy(w.Header(), s.header)
-	w.WriteHeader(cmp.Or(s.status[r.Method], http.StatusOK))
+	w.WriteHeader(cmp.Or(s.status[operation], http.StatusOK))
 	switch {
+	case w.Code == http.StatusNotFound && r.URL.Query().Has("uploadId"):
+		fmt.Fprint(w, "<Error><Code>NoSuchUpload</Code></Error>")
 	case r.Method == http.MethodPost:
-		fmt.Fprint(w, "<InitiateMultipartUploadResult><Key>key</Key><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+		fmt.Fprint(w, "<Result><Bucket>bucket</Bucket><Key>key</Key><UploadId>1</UploadId></Result>")
 	case r.Method == http.MethodGet:
 		fmt.Fprint(w, s.content)
-	case r.Method != http.MethodHead && !r.URL.Query().Has("uploadId"):
-		s.writes = append(s.writes, r.Method)
 	}
 	return w.Result(), nil
 }
 
-// outcome sends the change, and returns the writes, followed by "done" or "failed".
-func (s *scene) outcome(t *testing.T) string {
+// connect returns a sender that has a lease for the target.
+func (s *scene) connect(t *testing.T) *sender {
 	om := client.New(s, nil, client.DefaultConfig())
 	defer om.Close()
-	target, _, listed := om.ListUnsent(t.Context(), &client.Target{}, false, nil)
-	remote, err := s3client.New(s3client.Endpoint{URL: "http://target", AccessKey: "key", SecretKey: "secret",
-		Region: "region", Transport: s}, minio.BucketLookupPath, 1)
-	if err := errors.Join(listed, err); err != nil {
+	target, _, err := om.ListUnsent(t.Context(), &client.Target{}, false, nil)
+	to := &sender{Service: &Service{Store: s, Transport: s,
+		Encryption: encryption.New(encryption.MasterKeys{}, s, nil)}}
+	to.lease, s.endLease = context.WithCancel(t.Context())
+	if err := errors.Join(err, to.follow(&target)); err != nil {
 		t.Fatal(err)
 	}
-	to := &sender{Service: &Service{Store: s, Encryption: encryption.New(encryption.MasterKeys{}, s, nil)},
-		lease: t.Context(), remote: remote}
-	to.target.Store(&target)
-	if _, err := to.send(t.Context(), s.change); err != nil {
+	return to
+}
+
+// outcome sends the change, and returns the writes, followed by "done" or "failed".
+func (s *scene) outcome(t *testing.T) string {
+	if _, err := s.connect(t).send(t.Context(), s.change); err != nil {
 		return strings.Join(append(s.writes, "failed"), " ")
 	}
 	return strings.Join(append(s.writes, "done"), " ")
@@ -148,6 +198,158 @@ func TestWhatChangesTheTarget(t *testing.T) {
 		c.prepare(s)
 		if got := s.outcome(t); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+// sceneCase is the outcome of a scene after some preparations.
+type sceneCase struct {
+	name, want string
+	prepare    preparations
+}
+
+type preparations []func(*scene)
+
+func checkScenes(t *testing.T, cases []sceneCase) {
+	t.Helper()
+	for _, c := range cases {
+		s := newScene()
+		for _, prepare := range c.prepare {
+			prepare(s)
+		}
+		if got := s.outcome(t); got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func targetHas(name, value string) func(*scene) { return func(s *scene) { s.header.Set(name, value) } }
+
+func targetAnswers(operation string, status int) func(*scene) {
+	return func(s *scene) { s.status[operation] = status }
+}
+
+func TestWhatCountsAsACopy(t *testing.T) {
+	copied, versioned := (*scene).copied, (*scene).versioned
+	encryptedThere := targetHas(s3client.EncryptionHeader, "AES256")
+	encryptedHere := func(s *scene) { s.object.Encryption = &client.Encryption{Algorithm: "AES256"} }
+	metadataHere := func(s *scene) { s.object.Meta.Metadata = map[string]string{"a": ""} }
+	nullVersion := func(s *scene) { s.change.VersionID = "null" }
+	checkScenes(t, []sceneCase{
+		{"the same object", "done", preparations{copied}},
+		{"another type", "PUT done", preparations{copied, targetHas("Content-Type", "text/html")}},
+		{"another size", "PUT done", preparations{copied, targetHas("Content-Length", "5")}},
+		{"more metadata", "PUT done", preparations{copied, targetHas("X-Amz-Meta-A", "b")}},
+		{"less metadata", "PUT done", preparations{copied, metadataHere}},
+		{"an encrypted object", "PUT done", preparations{encryptedThere}},
+		{"an encrypted null version", "PUT done", preparations{encryptedThere, versioned, nullVersion}},
+		{"an encrypted version with the id", "done", preparations{encryptedThere, versioned}},
+		{"a longer one with the id", "failed", preparations{encryptedThere, versioned, targetHas("Content-Length", "5")}},
+		{"a version without its encryption", "failed", preparations{copied, versioned, encryptedHere}},
+	})
+}
+
+// A change here replaces the tags and the legal hold at the target. A scan does not.
+func TestTagsAndLegalHoldsOfACopy(t *testing.T) {
+	copied, changed := (*scene).copied, func(s *scene) { s.change.Scanned = false }
+	tagged := func(s *scene) { s.object.Meta.Tags = map[string]string{"a": "b"} }
+	taggedThere := func(s *scene) {
+		s.header.Set("X-Amz-Tagging-Count", "1")
+		s.content = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
+	}
+	held, released := func(s *scene) { s.object.LegalHold = true }, func(s *scene) { s.object.LegalHoldOff = true }
+	heldThere := targetHas("X-Amz-Object-Lock-Legal-Hold", "ON")
+	checkScenes(t, []sceneCase{
+		{"new tags", "tags done", preparations{copied, changed, tagged}},
+		{"removed tags", "tags done", preparations{copied, changed, taggedThere}},
+		{"refused tags", "tags hold failed", preparations{copied, changed, tagged, held, targetAnswers("tags", 403)}},
+		{"a scan of the same tags", "done", preparations{copied, tagged, taggedThere}},
+		{"a scan of other tags", "failed", preparations{copied, taggedThere}},
+		{"a released hold", "hold done", preparations{copied, changed, released, heldThere}},
+		{"a hold of the target alone", "done", preparations{copied, changed, heldThere}},
+		{"a refused hold", "hold failed", preparations{copied, changed, held, targetAnswers("hold", 403)}},
+		{"a scan of a missing hold", "hold done", preparations{copied, held}},
+		{"a scan of a released hold", "failed", preparations{copied, released, heldThere}},
+	})
+}
+
+func TestRetentionOfACopyIsNeverShortened(t *testing.T) {
+	const weak, strict = "GOVERNANCE", "COMPLIANCE"
+	for _, c := range []struct{ here, there, yearThere, wantYear string }{
+		{weak, weak, "2080", "2090"}, {weak, weak, "2090", ""}, {weak, weak, "2099", ""}, {weak, strict, "2099", ""},
+		{strict, weak, "2080", "2090"}, {strict, weak, "2090", "2090"}, {strict, weak, "2099", "2099"},
+		{strict, strict, "2080", "2090"}, {strict, strict, "2099", ""},
+	} {
+		s := newScene()
+		s.copied()
+		s.object.Retention = &client.Retention{Mode: c.here, Until: time.Date(2090, 1, 1, 0, 0, 0, 0, time.UTC)}
+		s.header.Set("X-Amz-Object-Lock-Mode", c.there)
+		s.header.Set("X-Amz-Object-Lock-Retain-Until-Date", c.yearThere+"-01-01T00:00:00Z")
+		want, document := "done", ""
+		if c.wantYear != "" {
+			want, document = "retention done", c.here+"</Mode><RetainUntilDate>"+c.wantYear
+		}
+		if got := s.outcome(t); got != want || !strings.Contains(s.received, document) {
+			t.Errorf("%+v: %s after\n%s", c, got, s.received)
+		}
+	}
+}
+
+func TestWaitingDeletionsFollowTheCurrentRule(t *testing.T) {
+	deleted, versioned := (*scene).deleted, (*scene).versioned
+	noVersions := func(s *scene) { s.target.Rules[0].Deletes = false }
+	noMarkers := func(s *scene) { s.target.Rules[0].DeleteMarkers = false }
+	checkScenes(t, []sceneCase{
+		{"a key, with markers", "DELETE done", preparations{deleted, noVersions}},
+		{"a key, without any deletions", "done", preparations{deleted, noVersions, noMarkers}},
+		{"a version, with markers", "done", preparations{deleted, versioned, noVersions}},
+		{"a version, with versions", "DELETE done", preparations{deleted, versioned, noMarkers}},
+		{"a marker, with versions", "done", preparations{(*scene).newMarker, noMarkers}},
+	})
+}
+
+func TestOnlyWhatTheTargetHasKeptIsDone(t *testing.T) {
+	inParts := (*scene).inParts
+	checkScenes(t, []sceneCase{
+		{"an upload", "part complete done", preparations{inParts}},
+		{"a refused upload", "failed", preparations{inParts, targetAnswers("begin", 403)}},
+		{"a refused part", "part failed", preparations{inParts, targetAnswers("part", 400)}},
+		{"an upload that is lost early", "part failed", preparations{inParts, targetAnswers("part", 404)}},
+		{"an upload that is lost late", "part complete failed", preparations{inParts, targetAnswers("complete", 404)}},
+		{"an upload that gets another id", "part complete failed", preparations{inParts, (*scene).versioned}},
+		{"a dropped marker", "DELETE failed", preparations{(*scene).newMarker}},
+		{"a marker that is there", "done", preparations{(*scene).newMarker, targetAnswers("HEAD", 405)}},
+	})
+}
+
+// Another gateway may have sent later changes by then.
+func TestNothingArrivesAfterTheLease(t *testing.T) {
+	during := func(operation string) func(*scene) { return func(s *scene) { s.leaseEndsDuring = operation } }
+	after := func(operation string) func(*scene) { return func(s *scene) { s.leaseEndsAfter = operation } }
+	checkScenes(t, []sceneCase{
+		{"an object", "failed", preparations{after("HEAD")}},
+		{"a marker", "failed", preparations{(*scene).newMarker, after("HEAD")}},
+		{"the bytes of an object", "failed", preparations{during("PUT")}},
+		{"the bytes of a part", "failed", preparations{(*scene).inParts, during("part")}},
+		{"the end of an upload", "part failed", preparations{(*scene).inParts, after("part")}},
+	})
+}
+
+// The target can verify all bytes. Only a target with versions gets the old date, which decides their order.
+func TestDigestAndDateOfACopy(t *testing.T) {
+	sum := md5.Sum([]byte("OURS"))
+	for _, c := range []struct{ parts, versions bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		s := newScene()
+		if s.change.Written, s.object.ETag = true, fmt.Sprintf("%x", sum); c.parts {
+			s.inParts()
+		}
+		if c.versions {
+			s.versioned()
+		}
+		s.outcome(t)
+		if !strings.Contains(s.received, "Content-Md5: "+base64.StdEncoding.EncodeToString(sum[:])) ||
+			strings.Contains(s.received, s.object.Modified.UTC().Format(time.RFC3339Nano)) != c.versions {
+			t.Errorf("%+v:\n%s", c, s.received)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package s3import_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -101,4 +102,108 @@ func TestLastMomentWritesAreKept(t *testing.T) {
 		return http.DefaultTransport.RoundTrip(r)
 	})
 	s.differs("kept object bkt/parts: ", "kept object bkt/replaced: ")
+}
+
+// Dates have only whole seconds in some stores, so the client's object may be the newer one.
+func TestWriteOfTheSameSecondIsKept(t *testing.T) {
+	s := newStores(t)
+	s.makeBucket("bkt", false)
+	s.must()
+	put(t, s.to, "bkt", "k", "of a client", minio.PutObjectOptions{})
+	o, err := s.to.StatObject(t.Context(), "bkt", "k", minio.StatObjectOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	date := minio.AdvancedPutOptions{SourceMTime: o.LastModified, ReplicationRequest: true}
+	put(t, s.from, "bkt", "k", "of the source", minio.PutObjectOptions{Internal: date})
+	s.differs("kept object bkt/k: ")
+}
+
+func TestTagsOfOnlyOneStoreAreADifference(t *testing.T) {
+	s := newStores(t)
+	s.makeBucket("bkt", false)
+	untagged := map[string]*minio.Core{"here": s.to, "there": s.from}
+	for key := range untagged {
+		put(t, s.from, "bkt", key, "x", minio.PutObjectOptions{UserTags: map[string]string{"a": "b"}})
+	}
+	s.must()
+	for key, store := range untagged {
+		if err := store.RemoveObjectTagging(t.Context(), "bkt", key, minio.RemoveObjectTaggingOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.differs("different object bkt/here: tags", "different object bkt/there: tags")
+}
+
+func TestInterruptedImportLeavesVersioningSuspended(t *testing.T) {
+	s := newStores(t)
+	s.makeBucket("bkt", true)
+	put(t, s.from, "bkt", "k", "x", minio.PutObjectOptions{})
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	if err := s.from.SuspendVersioning(ctx, "bkt"); err != nil {
+		t.Fatal(err)
+	}
+	s.options.From.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/bkt/k" {
+			interrupt()
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	if _, err := s.run(ctx); err == nil {
+		t.Error("the import claims to be complete")
+	}
+	if v, err := s.to.GetBucketVersioning(t.Context(), "bkt"); !v.Suspended() {
+		t.Errorf("versioning is %q: %v", v.Status, err)
+	}
+}
+
+// A listing may hide a version, so only the answer that the version does not exist permits a deletion.
+func TestCopyStaysUntilTheSourceDeniesItsOriginal(t *testing.T) {
+	s := newStores(t)
+	s.makeBucket("bkt", true)
+	old, err := s.from.Client.PutObject(t.Context(), "bkt", "k", strings.NewReader("x"), 1, minio.PutObjectOptions{})
+	put(t, s.from, "bkt", "k", "new", minio.PutObjectOptions{})
+	s.must()
+	removal := minio.RemoveObjectOptions{VersionID: old.VersionID}
+	if err := errors.Join(err, s.from.RemoveObject(t.Context(), "bkt", "k", removal)); err != nil {
+		t.Fatal(err)
+	}
+	s.options.Delete, s.options.Patience = true, time.Millisecond
+	for _, status := range []int{200, 403, 429, 500, 503, 404} {
+		s.options.From.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			if strings.ReplaceAll(r.URL.Query().Get("versionId"), "-", "") == old.VersionID {
+				return (&httptest.ResponseRecorder{Code: status}).Result(), nil
+			}
+			return http.DefaultTransport.RoundTrip(r)
+		})
+		_, err := s.run(t.Context())
+		if deleted := len(listing(t, s.to, "bkt")) < 2; deleted != (status == http.StatusNotFound) {
+			t.Fatalf("status %d: %v: %q", status, err, s.problems)
+		}
+	}
+}
+
+// If the source does not tell its parts, the import reads ranges, which the ETag cannot verify.
+func TestRangesAreCompleteAndOfOneObject(t *testing.T) {
+	s := newStores(t)
+	s.makeBucket("bkt", false)
+	s.putInParts("short", "content")
+	s.putInParts("replaced", "old")
+	replace := sync.OnceFunc(func() { s.putInParts("replaced", "new") })
+	s.options.From.URL = proxy(t, s.options.From.URL, func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Query().Has("partNumber"):
+			http.Error(w, "<Error><Code>InvalidPart</Code></Error>", http.StatusBadRequest)
+		case r.Header.Get("Range") == "":
+			return false
+		case r.URL.Path == "/bkt/short":
+			fmt.Fprint(w, "con")
+		default:
+			replace()
+			return false
+		}
+		return true
+	})
+	s.differs("missing object bkt/short: the parts have 3 bytes")
 }

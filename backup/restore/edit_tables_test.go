@@ -1,0 +1,25 @@
+package restore
+
+import (
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestRedundancyChangesOnlyWithTooFewDisks(t *testing.T) {
+	type redundancy struct{ replication, scheme string }
+	one, three := redundancy{ompb.ReplicationOne, ""}, redundancy{ompb.ReplicationThree, ""}
+	coded := redundancy{ompb.ReplicationThree, "rs-3-2-1024k"}
+	for _, c := range []struct {
+		disks     int // 0: a cluster
+		had, want redundancy
+	}{
+		{0, coded, coded}, {1, coded, one}, {2, coded, three}, {4, coded, three}, {5, coded, coded}, {6, coded, coded},
+		{0, three, three}, {1, three, one}, {2, three, three}, {1, one, one}, {3, one, one},
+	} {
+		e, got := edit{Options: Options{Free: make([]uint64, c.disks)}}, c.had
+		if changed := e.fit(&got.replication, &got.scheme); got != c.want || changed != (got != c.had) {
+			t.Errorf("%v on %d disks: %v, changed: %v", c.had, c.disks, got, changed)
+		}
+	}
+}

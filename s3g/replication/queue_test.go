@@ -1,0 +1,93 @@
+package replication
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func TestEveryChangeOfTheTargetEndsItsConnection(t *testing.T) {
+	for name, change := range map[string]func(*client.Target){
+		"removal":    func(to *client.Target) { to.ID = 0 },
+		"URL":        func(to *client.Target) { to.URL += "2" },
+		"bucket":     func(to *client.Target) { to.Bucket += "2" },
+		"region":     func(to *client.Target) { to.Region += "2" },
+		"access key": func(to *client.Target) { to.AccessKey += "2" },
+		"secret":     func(to *client.Target) { to.Secret += "2" },
+		"versions":   func(to *client.Target) { to.Versions = !to.Versions },
+		"status":     func(to *client.Target) { to.Enabled = !to.Enabled },
+	} {
+		s := newScene().connect(t)
+		target := *s.target.Load()
+		change(&target)
+		if err := s.follow(&target); !errors.Is(err, errTargetChanged) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// backlog is om with the changes that wait for a target.
+type backlog struct {
+	*scene
+	waiting, finished []client.Unsent
+	refusal           error // of FinishUnsent
+}
+
+func (b *backlog) ListUnsent(_ context.Context, t *client.Target, _ bool,
+	after []byte) (client.Target, []client.Unsent, error) {
+	target := *t
+	target.Waiting = uint64(len(b.waiting))
+	passed := func(row client.Unsent) bool { return bytes.Compare(row.Position, after) <= 0 }
+	return target, slices.DeleteFunc(slices.Clone(b.waiting), passed), nil
+}
+
+func (b *backlog) FinishUnsent(_ context.Context, _ *client.Target, done []client.Unsent) error {
+	if b.refusal == nil {
+		b.finished, b.waiting = append(b.finished, done...), b.waiting[len(done):]
+	}
+	return b.refusal
+}
+
+// newBacklog also returns a function that adds changes of one key at these positions, and lets the queue work.
+func newBacklog(t *testing.T) (*backlog, func(positions ...byte)) {
+	b := &backlog{scene: newScene()}
+	q := &queue{sender: b.connect(t), slots: make(chan struct{}, 1), byKey: map[string]*keyChanges{}}
+	q.Store = b
+	return b, func(positions ...byte) {
+		for _, p := range positions {
+			b.waiting = append(b.waiting, client.Unsent{Key: "key", Written: true, Position: []byte{p}})
+		}
+		for range 4 {
+			if _, err := q.step(t.Context()); err != nil && b.refusal == nil {
+				t.Fatal(err)
+			}
+			q.workers.Wait()
+		}
+	}
+}
+
+func TestChangesAreSentAfterOMHasGoneBack(t *testing.T) {
+	b, work := newBacklog(t)
+	work(9)
+	if work(1); len(b.finished) != 2 || len(b.writes) != 2 {
+		t.Errorf("%d changes are finished after %q", len(b.finished), b.writes)
+	}
+}
+
+func TestFailureOfMergedChangesReachesOMForEach(t *testing.T) {
+	b, work := newBacklog(t)
+	b.status["PUT"], b.refusal = http.StatusForbidden, ozerr.Unavailable
+	work(1, 2, 3)
+	b.refusal = nil
+	work()
+	sent := func(row client.Unsent) bool { return row.Error == "" }
+	if len(b.writes) != 1 || len(b.finished) != 3 || slices.ContainsFunc(b.finished, sent) {
+		t.Errorf("%+v after %q", b.finished, b.writes)
+	}
+}
