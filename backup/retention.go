@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -130,7 +131,9 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 	for _, b := range bases {
 		if limit = min(limit, b.chain.start); !remaining[b.chain.parent] {
 			file, err := readPoint(ctx, w.at, b.Name(), b.size)
-			if errors.Is(err, place.ErrDamaged) {
+			if errors.Is(err, place.ErrRefused) && w.isContinued(ctx, b, points) { // the refusal may end
+				return nil, fmt.Errorf("no packs are pruned: %w", err)
+			} else if errors.Is(err, place.ErrDamaged) {
 				continue
 			} else if err != nil {
 				return nil, err
@@ -151,6 +154,14 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 		g.Go(func() error { _, err := w.at.Remove(ctx, name); return err })
 	}
 	return points, g.Wait()
+}
+
+// isContinued reports whether a genuine point continues a base or its chain. Such a base is probably no junk. If it is,
+// it delays pruning only until that point has expired.
+func (w *Writer) isContinued(ctx context.Context, base Point, points []Point) bool {
+	return slices.ContainsFunc(points, func(p Point) bool {
+		return (p.chain == base.chain || p.chain.parent == base.chain.start) && w.decrypts(ctx, p)
+	})
 }
 
 // oldestNeededBase returns the last base that is older than points are kept, or the zero Point.

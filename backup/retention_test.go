@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -102,5 +103,22 @@ func TestPointsOfARestoredStoreFollowAllOfItsOriginal(t *testing.T) {
 	points := slices.Concat(restored, original)
 	if slices.SortFunc(points, comparePoints); !slices.Equal(points, slices.Concat(original, restored)) {
 		t.Errorf("the order is %v", points)
+	}
+}
+
+func TestRefusedBaseKeepsItsPacksUnlessItIsJunk(t *testing.T) {
+	f := newFixture(t)
+	f.writeChains(31, 24, 17, 10, 3)
+	f.restart()
+	all := f.points()
+	f.failOn(http.MethodGet, all[0].Name(), http.StatusForbidden)
+	_, err := f.w.Check(t.Context())
+	wantError(t, err, place.ErrRefused)
+
+	junk := Point{Time: time.Now(), chain: chain{start: stampOf(time.Now()), parent: noParent}}
+	f.files[junk.Name()] = f.files[all[0].Name()]
+	f.failOn(http.MethodGet, junk.Name(), http.StatusForbidden)
+	if _, err := f.w.Check(t.Context()); err != nil || !slices.Equal(f.intact(), all) {
+		t.Errorf("%d of %d points are intact: %v", len(f.intact()), len(all), err)
 	}
 }
