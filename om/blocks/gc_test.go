@@ -214,3 +214,16 @@ func TestNothingIsDeletedInDoubt(t *testing.T) {
 		}
 	}
 }
+
+// Even while space is short, a new leader gives the readers time to announce their blocks.
+func TestNewLeaderAwaitsReadersWhileSpaceIsShort(t *testing.T) {
+	g, node, _ := freed(t)
+	elected := time.Now().Add(2 * time.Hour)
+	g.short, g.readers.since = true, elected
+	for _, age := range []time.Duration{0, ShortGrace - 1, ShortGrace} {
+		err := g.step(t.Context(), elected.Add(age), node.View)
+		if err != nil || (g.backlog > 0) != (age == ShortGrace) {
+			t.Errorf("%v after the election, %d blocks are deleted: %v", age, g.backlog, err)
+		}
+	}
+}

@@ -56,3 +56,36 @@ func TestOnlyTheForkItselfIsDeleted(t *testing.T) {
 		t.Errorf("the newer object: %v", failure)
 	}
 }
+
+// The originals in a fork lose their protection only if the fork expires and is certainly younger than a day.
+func TestOnlyYoungExpiringForksAreDisposable(t *testing.T) {
+	r := newRig(t)
+	r.put("one", "k")
+	for name, lifetime := range map[string]time.Duration{"expiring": 100 * time.Hour, "permanent": 0} {
+		r.change(ompb.New(&ompb.ForkBucket{Source: ref("one"), LifetimeNs: int64(lifetime),
+			Bucket: &ompb.CreateBucket{Volume: "vol", Bucket: name}}))
+		r.work()
+		r.remove(name, "k")
+	}
+	check := func(when, want string) {
+		t.Helper()
+		a, err := raftnode.Read(r.node, r.readAgenda)
+		got := ""
+		for _, b := range a.buckets {
+			if b.disposable {
+				got += b.Bucket
+			}
+		}
+		if err != nil || got != want {
+			t.Errorf("%s, %q is disposable, want %q: %v", when, got, want, err)
+		}
+	}
+	r.reading = truetime.Certain(time.Now().Add(23 * time.Hour))
+	check("within a day", "expiring")
+	r.wrong = true
+	check("with a wrong clock", "")
+	r.wrong, r.reading.Latest = false, time.Now().Add(25*time.Hour)
+	check("if a day may have passed", "")
+	r.reading = truetime.Certain(r.reading.Latest)
+	check("after a day", "")
+}

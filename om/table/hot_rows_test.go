@@ -102,3 +102,47 @@ func TestChangedSince(t *testing.T) {
 	}, 3, 0, false)
 	expect(5, func(tx *Txn) { Containers.Delete(tx, U64(1)) }, 4, 1, true)
 }
+
+// manyContainerRows returns enough writes to displace all earlier rows from hotRows.
+func manyContainerRows() map[string][]byte {
+	writes := map[string][]byte{}
+	for i := range maxHotRows {
+		writes["C"+strconv.Itoa(i)] = nil
+	}
+	return writes
+}
+
+// After a changed row has left the cache, an older view must not bring back the former content.
+func TestOlderViewDoesNotFillTheCache(t *testing.T) {
+	h, key := newHotRows(1), []byte("Crow")
+	h.commit(map[string][]byte{string(key): []byte("new")}, 2)
+	h.commit(manyContainerRows(), 3)
+	for _, former := range [][]byte{[]byte("old"), nil} {
+		h.add(key, former, 1)
+		h.share(key, &ompb.ContainerInfo{}, 1)
+		if row, ok := h.get(key, 3); ok {
+			t.Fatalf("the newest view finds %q in the cache", row.value)
+		}
+	}
+	h.add(key, []byte("new"), 3)
+	h.share(key, &ompb.ContainerInfo{}, 1)
+	if row, ok := h.get(key, 3); !ok || string(row.value) != "new" || row.decoded != nil {
+		t.Errorf("after a read of the newest view, the cache has %+v", row)
+	}
+	if row, ok := h.get(key, 1); ok {
+		t.Errorf("the older view finds %q in the cache", row.value)
+	}
+}
+
+func TestChangedSinceAdmitsForgottenWrites(t *testing.T) {
+	h := newHotRows(1)
+	tx := &Txn{db: &DB{hot: h}}
+	h.commit(map[string][]byte{"Crow": nil}, 2)
+	h.commit(manyContainerRows(), 3)
+	if _, known := Containers.ChangedSince(tx, 1); known {
+		t.Error("the list of changes counts as complete although a write was forgotten")
+	}
+	if keys, known := Containers.ChangedSince(tx, 2); !known || len(keys) != maxHotRows {
+		t.Errorf("the last commit has %d changes; complete: %v", len(keys), known)
+	}
+}

@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// blocksOM responds to each request with a key that has these blocks.
+type blocksOM []*commonpb.Block
+
+func (o blocksOM) Submit(context.Context, *ompb.Request) (*ompb.Response, error) {
+	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Key: &ompb.KeyInfo{Blocks: o}}}}, nil
+}
+
+// A read continues with a renewed list only if the list begins with the same bytes of the same blocks.
+func TestRenewalAcceptsOnlyTheSameBlocks(t *testing.T) {
+	block := func(local uint64) *commonpb.Block {
+		return &commonpb.Block{Id: &commonpb.BlockID{Container: 1, Local: local}, Length: 100}
+	}
+	changed := func(change func(*commonpb.Block)) blocksOM {
+		last := block(2)
+		change(last)
+		return blocksOM{block(1), last}
+	}
+	for name, test := range map[string]struct {
+		renewed blocksOM
+		want    error
+	}{
+		"no change":         {blocksOM{block(1), block(2)}, nil},
+		"an append":         {blocksOM{block(1), block(2), block(3)}, nil},
+		"fewer blocks":      {blocksOM{block(1)}, ozerr.KeyNotFound},
+		"another block":     {blocksOM{block(1), block(3)}, ozerr.KeyNotFound},
+		"another container": {changed(func(b *commonpb.Block) { b.Id.Container++ }), ozerr.KeyNotFound},
+		"another offset":    {changed(func(b *commonpb.Block) { b.Offset++ }), ozerr.KeyNotFound},
+		"another length":    {changed(func(b *commonpb.Block) { b.Length-- }), ozerr.KeyNotFound},
+		"another checksum":  {changed(func(b *commonpb.Block) { b.Crc32C++ }), ozerr.KeyNotFound},
+	} {
+		c := &Client{om: test.renewed, cfg: DefaultConfig()}
+		list := blockList{blocks: []*commonpb.Block{block(1), block(2)}, renewal: &ompb.GetKey{Key: "k"}}
+		want := slices.Clone(list.blocks)
+		if test.want == nil {
+			want = test.renewed[:len(want)]
+		}
+		if err := c.renew(t.Context(), &list); !errors.Is(err, test.want) || !slices.Equal(list.blocks, want) {
+			t.Errorf("%s: got %v and %v, want %v and %v", name, list.blocks, err, want, test.want)
+		}
+	}
+}

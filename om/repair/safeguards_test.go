@@ -1,0 +1,49 @@
+package repair
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestWhichContainersAreDueForFencing(t *testing.T) {
+	const closed = dnpb.ContainerState_CLOSED
+	s := &survey{Manager: &Manager{cfg: &Config{FenceAfter: time.Hour}}, earliest: time.Unix(0, 0).Add(time.Hour)}
+	for name, info := range map[string]*ompb.ContainerInfo{
+		"due":       {State: closed},
+		"too young": {State: closed, ModifiedNs: 1},
+		"preserved": {State: closed, Preserved: true},
+		"fenced":    {State: closed, Fenced: true},
+		"open":      {State: dnpb.ContainerState_OPEN},
+	} {
+		if got := s.fenceDue(info); got != (name == "due") {
+			t.Errorf("fenceDue returns %v for a container that is %s", got, name)
+		}
+	}
+}
+
+func TestMaintenanceNeedsAnotherReplicaInService(t *testing.T) {
+	const closed = dnpb.ContainerState_CLOSED
+	m := &Manager{cfg: &Config{MaintenanceMinimum: 1}}
+	for name, change := range map[string]func(*evaluation.Replica){
+		"sound":                func(*evaluation.Replica) {},
+		"entering maintenance": func(r *evaluation.Replica) { r.Node.State = ompb.EnteringMaintenance },
+		"on the same node":     func(r *evaluation.Replica) { r.Node.ID = "leaving" },
+		"on a dead node":       func(r *evaluation.Replica) { r.Node.Health = fleet.Dead },
+		"no member":            func(r *evaluation.Replica) { r.Member = false },
+		"not reported":         func(r *evaluation.Replica) { r.Report = nil },
+	} {
+		r := evaluation.Replica{Member: true, Report: &dnpb.ContainerReport{State: closed},
+			Node: evaluation.Node{ID: "other", State: ompb.InService, Health: fleet.Healthy}}
+		change(&r)
+		c := evaluation.Container{Info: &ompb.ContainerInfo{State: closed}, Factor: 3}
+		c.Replicas = []evaluation.Replica{r}
+		if got := m.holdsBack(c, evaluation.Verdict{}, "leaving"); got != (name != "sound") {
+			t.Errorf("holdsBack returns %v if the replica is %s", got, name)
+		}
+	}
+}
