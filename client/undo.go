@@ -128,8 +128,8 @@ type UndoStep struct {
 	ChangedBy  string
 	Refusal    error // why Restore would fail; nil: no reason is known
 
-	restore         *ompb.KeyToRestore
-	byAdministrator bool
+	restore, otherwise *ompb.KeyToRestore
+	byAdministrator    bool
 }
 
 // Change returns what has happened to the key: "created", "overwritten", "deleted", or "unsent" for Resends.
@@ -160,6 +160,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 			Noncurrent: s.GetRestore().GetNoncurrent() || s.GetRestore().GetCopyOrder() != nil,
 			Deletes:    s.GetRestore().GetDelete(), Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(),
 			Refusal: ozerr.FromProto(s.GetRefusal()), restore: s.GetRestore(), byAdministrator: o.ByAdministrator,
+			otherwise: s.GetOtherwise(),
 		}
 		step.Version.Key, step.Resends = s.GetRestore().GetKey(), s.GetRestore().GetResend()
 		return step
@@ -186,8 +187,24 @@ type Restored struct {
 }
 
 // Restore carries out up to 1000 steps of a plan, in order. After an error, the result contains the steps that were
-// carried out before it.
+// carried out before it. If a client has written a key since the plan, its deleted version returns below that write.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
+	done, err := c.restore(ctx, ref, steps, expectedOwner)
+	var below []UndoStep
+	for i, failure := range done.Errs {
+		if s := steps[i]; errors.Is(failure, ozerr.PreconditionFailed) && s.otherwise != nil {
+			below = append(below, UndoStep{restore: s.otherwise, byAdministrator: s.byAdministrator})
+		}
+	}
+	if err != nil || len(below) == 0 {
+		return done, err
+	}
+	more, err := c.restore(ctx, ref, below, expectedOwner)
+	done.After = cmp.Or(more.After, done.After)
+	return done, cmp.Or(err, cmp.Or(more.Errs...))
+}
+
+func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
 	var done Restored
 	for len(done.Errs) < len(steps) {
 		op := &ompb.RestoreKeys{

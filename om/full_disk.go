@@ -67,6 +67,14 @@ func (d *space) critical() bool {
 	return d.free < d.reserve()/2
 }
 
+// leavesRoomForUndo reports whether less than a quarter of the reserve is used up. A release of locks stops there,
+// because the second quarter is for bringing back objects.
+func (d *space) leavesRoomForUndo() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.free > d.reserve()/4*3
+}
+
 // handOver reports whether to transfer leadership now. If so, it records the time.
 func (d *space) handOver(now time.Time) bool {
 	d.mu.Lock()
@@ -182,20 +190,22 @@ func (s *Server) lookAtSpace() {
 // objects for good. Every change takes space in the log at first, so in the second half of the reserve, only those
 // of administrators that free history remain.
 func (s *Server) room(req *ompb.Request) error {
-	if req.GetRestoreKeys() != nil { // a few pages of them can use up a small reserve within a second
+	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
+	if rewrites { // a few pages of versions can use up a small reserve within a second
 		s.measureSpace()
 	}
 	if _, _, low := s.space.figures(); !low {
 		return s.roomForFork(req.GetForkBucket())
 	}
-	if rescues(req) && !s.space.critical() {
+	if (rescues(req) && !s.space.critical()) || (req.GetReplaceLocks() != nil && s.space.leavesRoomForUndo()) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
 		return nil // the log returns NotLeader with the leader's address
 	}
 	set := req.GetSetBucket()
-	grows := req.Operation().GetGrows() || set.GetAcl() != nil || len(set.GetWebsite())+len(set.GetLogging()) > 0 ||
+	grows := rewrites || req.Operation().GetGrows() ||
+		set.GetAcl() != nil || len(set.GetWebsite())+len(set.GetLogging()) > 0 ||
 		(len(set.GetDocument().GetContent()) > 0 && set.GetDocument().GetKind() != "lifecycle") ||
 		(req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req) && s.space.critical())
 	err := s.node.View(func(tx *table.Txn) error {

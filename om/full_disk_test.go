@@ -95,6 +95,12 @@ func TestFullDiskOfOM(t *testing.T) {
 	if undo(false) != nil || undo(true) == nil {
 		t.Errorf("in the reserve, an undo: %v; one that deletes: %v", undo(false), undo(true))
 	}
+	for _, free := range []uint64{3<<28 - 1, 3<<28 + 1} {
+		disk.free.Store(free)
+		if err := s.room(ompb.New(&ompb.ReplaceLocks{})); (err == nil) != (free > 3<<28) {
+			t.Errorf("a release of locks with %d free bytes: %v", free, err)
+		}
+	}
 	if disk.free.Store(1<<29 - 1); undo(false) == nil {
 		t.Error("an undo does not notice at once that it has used half of the reserve")
 	}

@@ -65,9 +65,7 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 			loseStates(h, rm.removed.index, rm.TimeNs)
 		} else {
 			noteThinned(h, rm, written)
-			if author(v) != rm.User {
-				h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
-			}
+			c.noteLossForUndo(h, rm, v)
 		}
 		if !thins {
 			h.SweptTo = append(rm.removalRow(), 0)
@@ -105,6 +103,22 @@ func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 	}
 	if rm.removed.index > h.ThinnedIndex {
 		h.ThinnedIndex, h.ThinnedNs = rm.removed.index, nextSecond(rm.TimeNs)
+	}
+}
+
+// noteLossForUndo records which undos would have needed an evicted version, although their moment does not show it.
+func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
+	if author(v) != rm.User {
+		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
+	}
+	if rm.Erased {
+		h.ThinnedErased = max(h.ThinnedErased, rm.removed.index)
+	}
+	if len(c.targets(rm.bucket).Targets) == 0 || (rm.Overwritten && !rm.Erased) {
+		return
+	}
+	if b := BucketOf(c.tx, h); c.replicatedTo(b) == nil || rm.SentTo < c.targetsOfRemoval(b, v) {
+		h.ThinnedUnsent = max(h.ThinnedUnsent, rm.removed.index)
 	}
 }
 

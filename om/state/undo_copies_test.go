@@ -162,3 +162,25 @@ func TestUndoReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
 		}
 	}
 }
+
+// The state of the moment is complete in both cases, but the undo needs more than that state.
+func TestUndoSaysThatEvictionHasTakenWhatItNeeds(t *testing.T) {
+	for _, unsent := range []bool{false, true} {
+		m := versionedMachine(t)
+		m.replicate("bkt", true)
+		young := m.index + 1
+		victim := m.putAs("app", 1)
+		m.putAs("app", 2)
+		if m.must(createSnapshot("bkt", "s")); unsent {
+			victim = m.putAs("mallory", 3)
+		}
+		req := removeVersion("bkt", "k", victim)
+		req.Replica = unsent
+		m.removed(req)
+		r := &ompb.PlanUndo{Ref: ref("bkt"), At: atSnapshot("s"), Exact: true, AcceptIncomplete: true}
+		before := m.plan(r).Incomplete
+		if m.thin("bkt", young); before || !m.plan(r).Incomplete {
+			t.Errorf("unsent deletion: %v, incomplete before the eviction: %v, plan: %v", unsent, before, m.plan(r))
+		}
+	}
+}

@@ -78,8 +78,9 @@ func (u *undoPlanner) resolve() (err error) {
 	h := c.history(u.source)
 	purged := r.At.GetSnapshot() == "" && u.at < h.PurgedIndex // a purged key would seem to be a new one
 	// The undo of one user also returns what others wrote after the moment.
-	evicted := u.at < h.ThinnedOthers
-	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged) || (r.By != "" && evicted)
+	evicted := (r.By != "" && u.at < h.ThinnedOthers) || (r.Exact && u.at < h.ThinnedUnsent) ||
+		(h.ThinnedFrom <= u.at && u.at < h.ThinnedErased) // snapshots keep no noncurrent versions
+	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged) || evicted
 	if u.existed = u.at; hasExpired(h, u.at) {
 		u.existed = max(u.at, h.OldestIndex)
 	}
@@ -210,6 +211,10 @@ func (k keyUndo) addMissing(current *ompb.UndoStep) {
 	for _, name := range k.past[first:] {
 		p := k.read(name)
 		returns := k.isMissing(p) && !k.wouldHide(p.version, k.cur.version)
+		if returns && planned[p.version.Serial] && sameVersion(p.version, current.GetVersion()) {
+			current.Otherwise = k.restoreStep(p, present).Restore
+			current.Otherwise.Noncurrent = true
+		}
 		if planned[p.version.Serial] || (!returns && !k.isUnsent(p)) {
 			continue
 		}

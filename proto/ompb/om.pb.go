@@ -16505,6 +16505,7 @@ type UndoStep struct {
 	RemovedBy     string                 `protobuf:"bytes,5,opt,name=removed_by,json=removedBy,proto3" json:"removed_by,omitempty"`           // and by whom
 	CreatedLater  bool                   `protobuf:"varint,6,opt,name=created_later,json=createdLater,proto3" json:"created_later,omitempty"` // the version was written after `at`
 	Refusal       *commonpb.Error        `protobuf:"bytes,470,opt,name=refusal,proto3" json:"refusal,omitempty"`                              // why RestoreKeys would refuse the step; unset: no reason is known
+	Otherwise     *KeyToRestore          `protobuf:"bytes,7,opt,name=otherwise,proto3" json:"otherwise,omitempty"`                            // if a client has written the key meanwhile: puts the version back below that write
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16584,6 +16585,13 @@ func (x *UndoStep) GetCreatedLater() bool {
 func (x *UndoStep) GetRefusal() *commonpb.Error {
 	if x != nil {
 		return x.Refusal
+	}
+	return nil
+}
+
+func (x *UndoStep) GetOtherwise() *KeyToRestore {
+	if x != nil {
+		return x.Otherwise
 	}
 	return nil
 }
@@ -19225,6 +19233,8 @@ type BucketHistory struct {
 	ThinnedNs         int64  `protobuf:"varint,341,opt,name=thinned_ns,json=thinnedNs,proto3" json:"thinned_ns,omitempty"`
 	ThinnedFrom       uint64 `protobuf:"varint,420,opt,name=thinned_from,json=thinnedFrom,proto3" json:"thinned_from,omitempty"`                   // states before this index lack nothing that thinning has dropped
 	ThinnedOthers     uint64 `protobuf:"varint,422,opt,name=thinned_others,json=thinnedOthers,proto3" json:"thinned_others,omitempty"`             // like thinned_index, for versions that were removed by another than their author
+	ThinnedErased     uint64 `protobuf:"varint,423,opt,name=thinned_erased,json=thinnedErased,proto3" json:"thinned_erased,omitempty"`             // likewise, for versions that a bucket with versioning has lost
+	ThinnedUnsent     uint64 `protobuf:"varint,424,opt,name=thinned_unsent,json=thinnedUnsent,proto3" json:"thinned_unsent,omitempty"`             // likewise, for removals that a target of replication may have missed
 	ExpiringSnapshots uint32 `protobuf:"varint,421,opt,name=expiring_snapshots,json=expiringSnapshots,proto3" json:"expiring_snapshots,omitempty"` // snapshots with SnapshotInfo.expires_ns
 	PurgedIndex       uint64 `protobuf:"varint,520,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`                   // states before this index may lack keys that a purge of a prefix has erased
 	unknownFields     protoimpl.UnknownFields
@@ -19425,6 +19435,20 @@ func (x *BucketHistory) GetThinnedFrom() uint64 {
 func (x *BucketHistory) GetThinnedOthers() uint64 {
 	if x != nil {
 		return x.ThinnedOthers
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetThinnedErased() uint64 {
+	if x != nil {
+		return x.ThinnedErased
+	}
+	return 0
+}
+
+func (x *BucketHistory) GetThinnedUnsent() uint64 {
+	if x != nil {
+		return x.ThinnedUnsent
 	}
 	return 0
 }
@@ -21580,7 +21604,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"untilIndex\"7\n" +
 	"\tKeySample\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05first\x18\x02 \x01(\tR\x05first\"\x98\x02\n" +
+	"\x05first\x18\x02 \x01(\tR\x05first\"\xce\x02\n" +
 	"\bUndoStep\x120\n" +
 	"\arestore\x18\x01 \x01(\v2\x16.ozone.om.KeyToRestoreR\arestore\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.ozone.om.KeyInfoR\aversion\x12\x1a\n" +
@@ -21590,7 +21614,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
 	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
-	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\"\xe1\x02\n" +
+	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\x124\n" +
+	"\totherwise\x18\a \x01(\v2\x16.ozone.om.KeyToRestoreR\totherwise\"\xe1\x02\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -21832,7 +21857,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vlast_second\x18\x04 \x01(\x03R\n" +
 	"lastSecond\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\x81\a\n" +
+	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\xd1\a\n" +
 	"\rBucketHistory\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12 \n" +
@@ -21864,7 +21889,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"thinned_ns\x18\xd5\x02 \x01(\x03R\tthinnedNs\x12\"\n" +
 	"\fthinned_from\x18\xa4\x03 \x01(\x04R\vthinnedFrom\x12&\n" +
-	"\x0ethinned_others\x18\xa6\x03 \x01(\x04R\rthinnedOthers\x12.\n" +
+	"\x0ethinned_others\x18\xa6\x03 \x01(\x04R\rthinnedOthers\x12&\n" +
+	"\x0ethinned_erased\x18\xa7\x03 \x01(\x04R\rthinnedErased\x12&\n" +
+	"\x0ethinned_unsent\x18\xa8\x03 \x01(\x04R\rthinnedUnsent\x12.\n" +
 	"\x12expiring_snapshots\x18\xa5\x03 \x01(\rR\x11expiringSnapshots\x12\"\n" +
 	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndexB\f\n" +
 	"\n" +
@@ -22528,64 +22555,65 @@ var file_ompb_om_proto_depIdxs = []int32{
 	174, // 355: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
 	43,  // 356: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
 	240, // 357: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	14,  // 358: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 359: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	240, // 360: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 361: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 362: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 363: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 364: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 365: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 366: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 367: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 368: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 369: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 370: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 371: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 372: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 373: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 374: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 375: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 376: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 377: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 378: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 379: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 380: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 381: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	213, // 382: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	243, // 383: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	198, // 384: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	199, // 385: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 386: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	165, // 387: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	165, // 388: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	227, // 389: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	228, // 390: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	198, // 391: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 392: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 393: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	229, // 394: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 395: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	230, // 396: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 397: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 398: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 399: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	254, // 400: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 401: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 402: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 403: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	240, // 404: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	198, // 405: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	203, // 406: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	203, // 407: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	255, // 408: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	255, // 409: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 410: ozone.om.operation:type_name -> ozone.om.Operation
-	411, // [411:411] is the sub-list for method output_type
-	411, // [411:411] is the sub-list for method input_type
-	410, // [410:411] is the sub-list for extension type_name
-	408, // [408:410] is the sub-list for extension extendee
-	0,   // [0:408] is the sub-list for field type_name
+	174, // 358: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 359: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 360: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	240, // 361: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 362: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 363: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 364: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 365: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 366: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 367: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 368: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 369: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 370: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 371: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 372: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 373: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 374: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 375: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 376: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 377: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 378: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 379: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 380: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 381: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 382: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	213, // 383: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	243, // 384: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	198, // 385: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	199, // 386: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 387: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	165, // 388: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	165, // 389: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	227, // 390: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	228, // 391: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	198, // 392: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 393: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 394: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	229, // 395: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 396: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	230, // 397: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 398: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 399: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 400: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	254, // 401: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 402: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 403: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 404: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	240, // 405: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	198, // 406: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	203, // 407: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	203, // 408: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	255, // 409: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	255, // 410: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 411: ozone.om.operation:type_name -> ozone.om.Operation
+	412, // [412:412] is the sub-list for method output_type
+	412, // [412:412] is the sub-list for method input_type
+	411, // [411:412] is the sub-list for extension type_name
+	409, // [409:411] is the sub-list for extension extendee
+	0,   // [0:409] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
