@@ -90,10 +90,14 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.startGateway(); err != nil {
+	settings, gateway, err := c.gatewayConfig()
+	if err != nil {
 		return err
 	}
-	c.announce()
+	if err := c.startGateway(settings, gateway); err != nil {
+		return err
+	}
+	c.announce(gateway.AdminKey)
 	return nil
 }
 
@@ -117,11 +121,12 @@ func (c *Cluster) background(f func(context.Context)) {
 }
 
 // announce lets the command line find the cluster. Without it, people have to name om and the admin key.
-func (c *Cluster) announce() {
+func (c *Cluster) announce(adminKey []byte) {
 	if len(c.opts.Announce) == 0 {
 		return
 	}
-	store := discovery.Store{OM: c.OMAddress(), AdminKey: c.AdminKeyFile(), Data: c.DataDir()}
+	store := discovery.Store{OM: c.OMAddress(), AdminKey: c.AdminKeyFile(), Data: c.DataDir(),
+		AdminKeyChecksum: discovery.KeyChecksum(adminKey)}
 	if !c.sseKeyConfigured() {
 		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
 	}

@@ -44,11 +44,7 @@ func (c *Cluster) gatewayConfig() (settings *conf.Config, cfg s3g.Config, err er
 	return settings, cfg, err
 }
 
-func (c *Cluster) startGateway() error {
-	settings, cfg, err := c.gatewayConfig()
-	if err != nil {
-		return err
-	}
+func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error) {
 	if !c.several() {
 		c.noteSSEKey()
 	}

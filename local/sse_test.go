@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/local/disks"
 )
 
@@ -81,6 +83,53 @@ func TestEncryptionKeyIsMissing(t *testing.T) {
 	}
 	if start(t, Options{DataDir: dir}); !exists(key) {
 		t.Error("there is no new key")
+	}
+}
+
+func TestEncryptionKeyIsDamaged(t *testing.T) {
+	dir := t.TempDir()
+	if err := start(t, Options{DataDir: dir}).Close(); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, disks.SSEKey)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text[0] ^= 1
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := Start(t.Context(), Options{DataDir: dir}); err == nil {
+		t.Fatal("the store starts with a damaged key", c.Close())
+	} else if !strings.Contains(err.Error(), path+": sse: line 1 is damaged") {
+		t.Fatal(err)
+	}
+}
+
+// The command line finds the good copy of the admin key, whichever copy is damaged.
+func TestAdminKeyIsDamaged(t *testing.T) {
+	t.Parallel()
+	running := []string{t.TempDir()}
+	c := start(t, Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")},
+		OM: omCommand, Announce: running, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
+	good, err := os.ReadFile(c.AdminKeyFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range c.Folders() {
+		for _, content := range [][]byte{keyfile.New(), good} {
+			if err := os.WriteFile(c.adminKeyIn(dir), content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			stores := discovery.Find(running)
+			if len(stores) != 1 {
+				t.Fatalf("found %+v", stores)
+			}
+			if found, err := os.ReadFile(stores[0].AdminKey); err != nil || string(found) != string(good) {
+				t.Errorf("%s is not a good copy: %v", stores[0].AdminKey, err)
+			}
+		}
 	}
 }
 

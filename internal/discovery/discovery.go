@@ -4,6 +4,8 @@
 package discovery
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -13,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 )
 
 // Store is a running store.
@@ -22,8 +26,16 @@ type Store struct {
 	Data     string `json:"data"`               // its data folder
 	// EncryptionKeys is the path of the keys of server-side encryption; "" if its settings have them.
 	EncryptionKeys string `json:"encryptionKeys,omitempty"`
-	// Spares are copies of the admin key on other disks. Find returns one of them if AdminKey is lost.
+	// Spares are copies of the admin key on other disks. Find returns one of them if AdminKey is lost or damaged.
 	Spares []string `json:"spares,omitempty"`
+	// AdminKeyChecksum is the KeyChecksum of the admin key that the store uses.
+	AdminKeyChecksum string `json:"adminKeyChecksum,omitempty"`
+}
+
+// KeyChecksum identifies a key without revealing the key.
+func KeyChecksum(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:8])
 }
 
 // Dirs returns the folders for announcements: that of the user, whose home is "" if unknown, and those of the
@@ -109,7 +121,7 @@ func read(name string) (s Store, ok bool) {
 	}
 	err = json.NewDecoder(f).Decode(&s)
 	for _, spare := range s.Spares {
-		if readable(s.AdminKey) {
+		if holdsKey(s.AdminKey, s.AdminKeyChecksum) {
 			break
 		}
 		s.AdminKey = spare
@@ -117,16 +129,16 @@ func read(name string) (s Store, ok bool) {
 	return s, err == nil
 }
 
-// readable reports whether a file can be read within a second. Its disk may hang.
-func readable(path string) bool {
-	done := make(chan error, 1)
+// holdsKey reports whether the key with the checksum can be read from a file within a second. Its disk may hang.
+func holdsKey(path, checksum string) bool {
+	done := make(chan bool, 1)
 	go func() { // ends when the disk answers
-		_, err := os.ReadFile(path)
-		done <- err
+		key, err := keyfile.Load(path)
+		done <- err == nil && KeyChecksum(key) == checksum
 	}()
 	select {
-	case err := <-done:
-		return err == nil
+	case holds := <-done:
+		return holds
 	case <-time.After(time.Second):
 		return false
 	}

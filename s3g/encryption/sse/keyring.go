@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -46,9 +47,9 @@ const maxMissing = 10
 // maxKeyID is the largest length of the id of a key. om has the same limit.
 const maxKeyID = 64
 
-// ParseKeyring parses lines of the form `id:base64 of 32 bytes`, with the current key first. It
-// skips empty lines and those that start with #. Errors contain the number of a line, but no
-// keys.
+// ParseKeyring parses lines of the form `id:base64 of 32 bytes`, with the current key first. A line may end with
+// `:checksum`, as generated lines do. Empty lines and those that start with # are skipped. Errors contain the number
+// of a line, but no keys.
 func ParseKeyring(text []byte) (*Keyring, error) {
 	k := &Keyring{keys: map[string][]byte{}}
 	for i, line := range bytes.Split(text, []byte("\n")) {
@@ -61,9 +62,13 @@ func ParseKeyring(text []byte) (*Keyring, error) {
 			continue
 		}
 		id, value, _ := strings.Cut(string(line), ":")
+		value, sum, hasSum := strings.Cut(value, ":")
 		key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(value))
 		id = strings.TrimSpace(id)
 		switch {
+		case hasSum && sum != keyChecksum(id, key):
+			return nil, fmt.Errorf("sse: line %d is damaged: the id and the key do not match their checksum; "+
+				"put back a good copy of the keys", i+1)
 		case id == "" || len(id) > maxKeyID || strings.ContainsAny(id, " \t"):
 			return nil, fmt.Errorf("sse: line %d: want id:key, with an id of 1 to %d characters", i+1, maxKeyID)
 		case err != nil || len(key) != KeySize:
@@ -110,9 +115,16 @@ func CreateKeyFile(path string) error {
 // NewKeyFile returns the content of a key file with one new key.
 func NewKeyFile() []byte {
 	key := NewDataKey()
-	var id [4]byte
-	_, _ = rand.Read(id[:]) // never fails
-	return []byte(hex.EncodeToString(id[:]) + ":" + base64.StdEncoding.EncodeToString(key[:]) + "\n")
+	var random [4]byte
+	_, _ = rand.Read(random[:]) // never fails
+	id := hex.EncodeToString(random[:])
+	return fmt.Appendf(nil, "%s:%s:%s\n", id, base64.StdEncoding.EncodeToString(key[:]), keyChecksum(id, key[:]))
+}
+
+// keyChecksum returns the first eight hex digits of the SHA-256 of the text `id:base64 of the key`.
+func keyChecksum(id string, key []byte) string {
+	sum := sha256.Sum256([]byte(id + ":" + base64.StdEncoding.EncodeToString(key)))
+	return hex.EncodeToString(sum[:4])
 }
 
 // ServesKMS reports whether the text of the keys has the line keyfile.ServesKMS.

@@ -72,6 +72,27 @@ func TestParseKeyring(t *testing.T) {
 	}
 }
 
+// No flipped bit turns a line with a checksum into another key.
+func TestDamagedKey(t *testing.T) {
+	const byHand = "k1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:080b8b06\n" // see docs/encryption.md
+	for _, text := range [][]byte{NewKeyFile(), []byte(byHand)} {
+		good, err := ParseKeyring(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wrapped, id := good.Wrap(DataKey{7})
+		for bit := range 8 * len(text) {
+			damaged := slices.Clone(text)
+			damaged[bit/8] ^= 1 << (bit % 8)
+			if k, err := ParseKeyring(damaged); err == nil {
+				if _, err := k.Unwrap(id, wrapped); err != nil {
+					t.Errorf("%q is accepted: %v", damaged, err)
+				}
+			}
+		}
+	}
+}
+
 func TestKeyFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "sse.key")
 	if _, err := ReadKeyring(path); !errors.Is(err, os.ErrNotExist) {
