@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -32,7 +33,7 @@ type keyInUse struct {
 func (s *Server) scrubFiles() ([]*ompb.Finding, error) {
 	damage, err := s.node.Scrub()
 	for _, key := range s.keysInUse {
-		if stored, _ := os.ReadFile(key.path); bytes.Contains(stored, key.content) {
+		if stored, _ := uncached.ReadFile(key.path); bytes.Contains(stored, key.content) {
 			continue
 		}
 		saved := fmt.Sprintf("%s.in-use-%.4x", key.path, sha256.Sum256(key.content))

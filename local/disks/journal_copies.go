@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -53,7 +54,7 @@ func (d *Disk) listJournal() (map[string]int64, error) {
 // readCopies returns a file from each of the disks. A copy that cannot be read is empty, unless its disk hangs.
 func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all []outcome[[]byte], m merged, bad bool) {
 	all = each(ctx, s.o.patience, false, disks, func(d *Disk) ([]byte, error) {
-		return d.root.ReadFile(filepath.Join(journalDir, name))
+		return uncached.ReadFileIn(d.root, filepath.Join(journalDir, name))
 	})
 	var copies [][]byte
 	for _, o := range all {
@@ -181,7 +182,7 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 		d.closeLog()
 		err := d.store(tail, content) // a failed sync may have left the right bytes only in the cache
 		if isFull(err) {
-			if has, _ := d.root.ReadFile(name); bytes.Equal(has, content) {
+			if has, _ := uncached.ReadFileIn(d.root, name); bytes.Equal(has, content) {
 				err = syncFile(d.root, name)
 			}
 		}

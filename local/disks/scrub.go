@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -95,6 +96,8 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 
 // readEverywhere reads a file from all disks in use, and leaves out the disks that fail or hang meanwhile.
 func (s *Set) readEverywhere(ctx context.Context, name string) []outcome[[]byte] {
-	all := each(ctx, s.o.patience, false, s.InUse(), func(d *Disk) ([]byte, error) { return d.root.ReadFile(name) })
+	all := each(ctx, s.o.patience, false, s.InUse(), func(d *Disk) ([]byte, error) {
+		return uncached.ReadFileIn(d.root, name)
+	})
 	return slices.DeleteFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() != nil || ctx.Err() != nil })
 }

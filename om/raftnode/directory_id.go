@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // idFile is the file in a node's directory that holds three lines: the format, the node's id, and their CRC32C.
@@ -31,7 +31,7 @@ func writeID(dir, id string) error {
 
 // readID returns the id of the node to which a directory belongs.
 func readID(dir string) (string, error) {
-	stored, err := os.ReadFile(filepath.Join(dir, idFile))
+	stored, err := uncached.ReadFile(filepath.Join(dir, idFile))
 	if err != nil {
 		return "", err
 	}

@@ -2,8 +2,11 @@ package raftnode
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -24,33 +27,56 @@ func (n *Node) scrubLoop() {
 	}
 	var unverified bool
 	_ = n.fsm.use(func(db *table.DB) error { unverified = db.Unverified(); return nil }) // fails only after Close
-	if unverified && isCorrupt(n.scrub(startRest)) {
+	if unverified && n.isFatal(n.scrub(startRest)) {
 		return
 	}
-	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) && !isCorrupt(n.scrub(scrubRest)) {
+	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) && !n.isFatal(n.scrub(scrubRest)) {
 	}
 }
 
-func isCorrupt(err error) bool {
-	return errors.Is(err, table.ErrCorrupt) || errors.Is(err, ErrCorruptLog)
+// isFatal reports whether an error of scrub ends the process.
+func (n *Node) isFatal(err error) bool {
+	return errors.Is(err, table.ErrCorrupt) || (errors.Is(err, ErrCorruptLog) && !n.hasOnlyCopy())
+}
+
+// hasOnlyCopy reports whether nothing could replace the state. Such an om goes on as long as its table works, because
+// a backup is possible only while the process lasts.
+func (n *Node) hasOnlyCopy() bool { return n.cfg.Journal == nil && len(n.cfg.Peers) <= 1 }
+
+func (n *Node) rewrittenTables() (count uint64) {
+	_ = n.fsm.use(func(db *table.DB) error { count = db.Rewritten(); return nil }) // fails only after Close
+	return count
+}
+
+// evictLog makes raft-wal read its segments from the disk.
+func (n *Node) evictLog() {
+	dir := filepath.Join(n.cfg.Dir, "log")
+	files, _ := os.ReadDir(dir) // a node with a Journal has none
+	for _, f := range files {
+		uncached.Evict(filepath.Join(dir, f.Name()))
+	}
 }
 
 // Scrub verifies the files of the table, the log and the Journal now, in half of the disk's time. Damage of the table
-// or of needed entries ends the process. Scrub returns other damage, as a NOTE if it is repaired.
+// or of needed entries ends the process, but see hasOnlyCopy. Scrub returns other damage, as a NOTE if it is repaired.
 func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	add := func(severity ompb.Finding_Severity, text string) {
 		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})
 	}
-	dropped := n.logs.dropped.Load()
-	if err := n.scrub(startRest); err != nil {
+	dropped, rewritten := n.logs.dropped.Load(), n.rewrittenTables()
+	if err = n.scrub(startRest); err == nil {
+		err = n.verifyStart()
+	} else if n.isFatal(err) {
 		return nil, err
+	}
+	if n.rewrittenTables() > rewritten {
+		add(ompb.Finding_NOTE, "a table was damaged on the disk, and is written again")
 	}
 	if n.logs.dropped.Load() != dropped {
 		add(ompb.Finding_NOTE, "the log had a damaged entry, which the tables do not need any more")
 	}
-	switch err := n.verifyStart(); {
-	case errors.Is(err, ErrDamaged) && n.cfg.Journal == nil && len(n.cfg.Peers) <= 1:
-		// Nothing could replace the state, and a backup is possible only while this process lasts.
+	switch {
+	case n.hasOnlyCopy() && (errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)):
 		add(ompb.Finding_WARNING, "the next start may fail: "+err.Error())
 	case errors.Is(err, ErrDamaged):
 		n.cfg.Fatal(err)
@@ -95,6 +121,7 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 		err = n.fsm.use(func(db *table.DB) error { return db.Verify(files[0]) })
 	}
 	if err == nil {
+		n.evictLog()
 		err = n.logs.verify(pace)
 	}
 	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil { // the table may not need the bad entry any more
@@ -102,8 +129,10 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	}
 	switch {
 	case errors.Is(err, table.ErrCorrupt): // the table reports its own failure
-	case errors.Is(err, ErrCorruptLog):
+	case n.isFatal(err):
 		n.cfg.Fatal(err)
+	case errors.Is(err, ErrCorruptLog):
+		n.log.Error().Err(err).Msg("the next start may fail: make a backup of this om now")
 	case err != nil && n.ctx.Err() == nil:
 		n.log.Warn().Err(err).Msg("could not verify the state, will retry")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
@@ -63,7 +64,7 @@ func (s *logStore) verifySegments(dir string) error {
 
 // storedSegments reads raft-wal's list of segments. It opens a copy of the file, because the original is locked.
 func storedSegments(dir string) ([]types.SegmentInfo, error) {
-	content, err := os.ReadFile(filepath.Join(dir, metadb.FileName))
+	content, err := uncached.ReadFile(filepath.Join(dir, metadb.FileName))
 	if err != nil {
 		return nil, err
 	}

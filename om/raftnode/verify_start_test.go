@@ -69,9 +69,7 @@ func TestScrubFindsWhatTheNextStartWouldRefuse(t *testing.T) {
 				defer n.Close()
 				harm(t, filepath.Join(cfg.Dir, file), how)
 				damage, err := n.Scrub()
-				if errors.Is(err, ErrCorruptLog) {
-					return
-				} else if err != nil {
+				if err != nil {
 					t.Fatal(err)
 				}
 				for _, f := range damage {
@@ -108,4 +106,35 @@ func TestStartAfterDamageOfSmallFiles(t *testing.T) {
 	if _, err := Open(cfg); !errors.Is(err, ErrDamaged) {
 		t.Errorf("without the list of segments: %v", err)
 	}
+}
+
+func wantScrubWarning(t *testing.T, n *Node) {
+	t.Helper()
+	damage, err := n.Scrub()
+	if err != nil || len(damage) == 0 || damage[len(damage)-1].Severity != ompb.Finding_WARNING {
+		t.Fatalf("want a warning: %v, %v", damage, err)
+	}
+}
+
+func TestSingleOMOutlivesTheEndOfItsLog(t *testing.T) {
+	n, cfg := checkpointedNode(t)
+	defer n.Close()
+	segments, _ := filepath.Glob(filepath.Join(cfg.Dir, "log/*.wal"))
+	if err := os.Truncate(segments[0], 100); err != nil {
+		t.Fatal(err)
+	}
+	wantScrubWarning(t, n)
+	mustPropose(t, n, createVolume("later"))
+	wantScrubWarning(t, n)
+}
+
+func TestScrubFindsAFolderThatWasReplacedByItsCopy(t *testing.T) {
+	n, cfg := checkpointedNode(t)
+	defer n.Close()
+	dir := filepath.Join(cfg.Dir, "table")
+	err := errors.Join(os.CopyFS(dir+".copy", os.DirFS(dir)), os.Rename(dir, dir+".moved"), os.Rename(dir+".copy", dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantScrubWarning(t, n)
 }

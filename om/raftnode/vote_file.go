@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // votes stores raft's current term and vote. One flipped bit could make a node vote twice in a
@@ -179,7 +180,7 @@ func (v *votes) scrub() (repaired bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	want, errEncode := v.now.encode()
-	has, err := os.ReadFile(v.path)
+	has, err := uncached.ReadFile(v.path)
 	if err = errors.Join(errEncode, err); err != nil || bytes.HasPrefix(has, append(want, want...)) {
 		return false, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // The checkpoint file consists of magic (8 bytes), index u64, term u64, and CRC32C u32 of all the above.
@@ -23,7 +24,7 @@ const (
 )
 
 func readCheckpoint(dir string) (position, error) {
-	b, err := os.ReadFile(filepath.Join(dir, checkpointName))
+	b, err := uncached.ReadFile(filepath.Join(dir, checkpointName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return position{}, nil
 	}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // ErrCorrupt means that the files are damaged, or lack data that the checkpoint covers. The om
@@ -34,6 +36,9 @@ type DB struct {
 	walk  walkLimits                                                     // tests change it
 	store func(b *badger.DB, rows map[string][]byte, index uint64) error // storeRows; tests hold it up
 
+	readDisk  func(path string) ([]byte, error) // uncached.ReadFile; tests damage the result
+	rewritten atomic.Uint64                     // see Rewritten
+
 	unverified bool // Open has left the blocks of the tables to Verify
 	failure    failure
 
@@ -41,9 +46,10 @@ type DB struct {
 	sum     Sum            // of the last commit
 	results map[string]Sum // of recent rows of Results, see sumAfterWrites
 
-	barrier sync.Mutex // one Barrier at a time; guards the next two
-	note    []byte     // content of MANIFEST.NOTE
-	failed  error      // of an fsync, after which the content of the disk is unknown
+	barrier  sync.Mutex   // one Barrier at a time; guards the next three
+	manifest openManifest // see trackManifest
+	note     []byte       // content of MANIFEST.NOTE
+	failed   error        // of an fsync, after which the content of the disk is unknown
 
 	mu      sync.Mutex // guards the rest
 	applied position
@@ -83,6 +89,7 @@ func Open(dir string, o Options) (*DB, error) {
 		walk:    walkLimits{seek: 32, record: 2000},
 		store:   storeRows,
 
+		readDisk:   uncached.ReadFile,
 		results:    make(map[string]Sum),
 		unverified: unverified,
 	}
@@ -94,6 +101,9 @@ func Open(dir string, o Options) (*DB, error) {
 	}
 	if err = db.checkCheckpoint(); err == nil {
 		err = db.clearSuspicion()
+	}
+	if err == nil {
+		err = db.trackManifest()
 	}
 	if err == nil {
 		err = db.reportFailures(o.Failed)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // badger treats a truncated MANIFEST like one with a torn last change, and continues without the
@@ -51,7 +52,7 @@ func manifestNote(manifest []byte) []byte {
 
 // checkManifest compares the MANIFEST with the note. Without a note, it returns nil.
 func checkManifest(dir string) error {
-	note, err := os.ReadFile(filepath.Join(dir, noteName))
+	note, err := uncached.ReadFile(filepath.Join(dir, noteName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -62,7 +63,7 @@ func checkManifest(dir string) error {
 		crc32c.Sum(note[:noteSize-4]) != binary.BigEndian.Uint32(note[noteSize-4:]) {
 		return fmt.Errorf("%w: bad note of the manifest in %s", ErrCorrupt, dir)
 	}
-	manifest, err := os.ReadFile(filepath.Join(dir, manifestName))
+	manifest, err := uncached.ReadFile(filepath.Join(dir, manifestName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

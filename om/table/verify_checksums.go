@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,7 +27,10 @@ func (db *DB) Files() (ids []uint64) {
 // ErrCorrupt for a mismatch, and the database has then failed. So damage is also found in blocks that nobody reads.
 func (db *DB) Verify(ids ...uint64) error {
 	for _, id := range ids {
-		err := verifyFile(db.dir, id)
+		content, err := verifyFile(db.dir, id)
+		if err == nil {
+			err = db.compareWithDisk(id, content)
+		}
 		if err != nil && !slices.Contains(db.Files(), id) {
 			info, gone := os.Stat(badgertable.NewFilename(id, db.dir))
 			if gone != nil || info.Size() == 0 { // badger empties a file before it removes it
@@ -41,6 +45,35 @@ func (db *DB) Verify(ids ...uint64) error {
 	}
 	return db.Err()
 }
+
+// compareWithDisk writes a table again if the disk differs from the verified content. The page cache may then have the
+// last good copy.
+func (db *DB) compareWithDisk(id uint64, content []byte) error {
+	path := badgertable.NewFilename(id, db.dir)
+	stored, err := db.readDisk(path)
+	if err != nil && !errors.Is(err, syscall.EIO) {
+		return err
+	}
+	if bytes.Equal(stored, content) || !slices.Contains(db.Files(), id) {
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0) // in place, because badger has mapped the file
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, db.sync(path), f.Close()); err != nil {
+		return fmt.Errorf("repair table %d, which is damaged on the disk: %w", id, err)
+	}
+	if stored, _ = db.readDisk(path); !bytes.Equal(stored, content) {
+		return fmt.Errorf("%w: the disk does not keep table %d", ErrCorrupt, id)
+	}
+	db.rewritten.Add(1)
+	return nil
+}
+
+// Rewritten returns how many tables Verify has repaired from the page cache.
+func (db *DB) Rewritten() uint64 { return db.rewritten.Load() }
 
 // Unverified reports whether Open has verified only the indexes of the tables. Each block is still verified when it is
 // read. The caller should Verify all Files soon.
@@ -84,7 +117,7 @@ func verifyTables(dir string, o Options) (unverified bool, err error) {
 		return true, nil
 	}
 	for id := range manifest.Tables {
-		if err := verifyFile(dir, id); err != nil {
+		if _, err := verifyFile(dir, id); err != nil {
 			return false, err
 		}
 	}
@@ -104,12 +137,12 @@ func readManifest(dir string, o Options) (manifest badger.Manifest, err error) {
 }
 
 // verifyFile reads a table in one piece, which spares a hard disk the jumps of page faults. It has up to 64 MiB.
-func verifyFile(dir string, id uint64) (err error) {
-	b, err := os.ReadFile(badgertable.NewFilename(id, dir))
+func verifyFile(dir string, id uint64) (b []byte, err error) {
+	b, err = os.ReadFile(badgertable.NewFilename(id, dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {
-		return fmt.Errorf("%w: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() {
 		if p := recover(); p != nil { // badger uses the footer of a table before it verifies a checksum
@@ -121,7 +154,7 @@ func verifyFile(dir string, id uint64) (err error) {
 		err = t.VerifyChecksum()
 	}
 	if err != nil {
-		return fmt.Errorf("%w: table %d: %w", ErrCorrupt, id, err)
+		return nil, fmt.Errorf("%w: table %d: %w", ErrCorrupt, id, err)
 	}
-	return nil
+	return b, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // VerifyStart reads the files that only Open needs. It returns an error if an Open after a crash would refuse them,
@@ -31,9 +32,12 @@ func (db *DB) VerifyStart() error {
 	if err == nil && stored.index < durable.index {
 		err = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d", db.dir, stored.index, durable.index)
 	}
+	uncached.Evict(filepath.Join(db.dir, manifestName))
+	uncached.Evict(filepath.Join(db.dir, badger.KeyRegistryFileName))
 	_, manifestErr := readManifest(db.dir, Options{})
 	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
-	return cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, db.verifyLogs(durable.index))
+	return cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, db.trackManifest(),
+		db.verifyLogs(durable.index))
 }
 
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
@@ -51,7 +55,7 @@ func (db *DB) verifyLogs(index uint64) error {
 		if limit == 0 {
 			continue
 		}
-		log, err := readStart(filepath.Join(db.dir, e.Name()), limit)
+		log, err := uncached.ReadStart(filepath.Join(db.dir, e.Name()), limit)
 		switch {
 		case err != nil && !errors.Is(err, fs.ErrNotExist): // badger deletes a log when a table has its rows
 			return err
@@ -69,19 +73,32 @@ func (db *DB) verifyLogs(index uint64) error {
 	return nil
 }
 
-// readStart returns up to limit bytes from the start of a file.
-func readStart(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
+// openManifest identifies the MANIFEST to which badger appends.
+type openManifest struct {
+	file fs.FileInfo
+	head [manifestHead + changeHead]byte
+}
+
+// trackManifest returns an error if the MANIFEST, alone or with its folder, was replaced by a copy. The next Open would
+// miss the tables that badger adds to the original. A MANIFEST that badger has rewritten has another first change.
+func (db *DB) trackManifest() error {
+	f, err := os.Open(filepath.Join(db.dir, manifestName))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	content := make([]byte, limit)
-	n, err := f.ReadAt(content, 0)
-	if errors.Is(err, io.EOF) {
-		err = nil
+	var now openManifest
+	if now.file, err = f.Stat(); err != nil {
+		return err
 	}
-	return content[:n], err
+	if _, err := f.ReadAt(now.head[:], 0); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if now.head == db.manifest.head && !os.SameFile(now.file, db.manifest.file) {
+		return fmt.Errorf("%s was replaced by a copy while it was in use", f.Name())
+	}
+	db.manifest = now
+	return nil
 }
 
 // lastCommit returns the highest raft index whose applied row comes before the first invalid record of a memtable's
