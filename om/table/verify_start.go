@@ -101,10 +101,14 @@ func (db *DB) trackManifest() error {
 	return nil
 }
 
-// lastCommit returns the highest raft index whose applied row comes before the first invalid record of a memtable's
+// inTransaction is the flag of the records that badger's replay ignores until a record without it ends the transaction.
+const inTransaction = 1 << 6
+
+// lastCommit returns the highest raft index whose transaction ends before the first invalid record of a memtable's
 // log. A record consists of two bytes of flags; the length of the key, that of the value and an expiry as varints; the
 // key with its version; the value; and the CRC32C of all these.
 func lastCommit(log []byte) (index uint64) {
+	var pending uint64
 	for {
 		var fields [3]uint64
 		at := 2
@@ -120,7 +124,10 @@ func lastCommit(log []byte) (index uint64) {
 			return index
 		}
 		if key := log[at:][:fields[0]]; bytes.Equal(y.ParseKey(key), prefixApplied) {
-			index = max(index, y.ParseTs(key))
+			pending = y.ParseTs(key)
+		}
+		if log[0]&inTransaction == 0 {
+			index = max(index, pending)
 		}
 		log = log[end+4:]
 	}
