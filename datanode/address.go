@@ -19,7 +19,7 @@ func (s *Server) hostname() (string, error) {
 
 // node returns how clients reach this datanode.
 func (s *Server) node(ctx context.Context) (*commonpb.Node, error) {
-	n := &commonpb.Node{Id: s.id.node, Host: s.host, Rack: s.cfg.Rack}
+	n := &commonpb.Node{Id: s.id.node, Host: s.host, Machine: s.cfg.Machine, Rack: s.cfg.Rack}
 	if s.rpcAddr == "" {
 		return n, nil
 	}

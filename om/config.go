@@ -28,6 +28,7 @@ type Config struct {
 	Dir         string `conf:"ozone.om.db.dirs"` // required
 	Address     string `conf:"ozone.om.address"` // port 0 picks one
 	HTTPAddress string `conf:"ozone.om.http-address"`
+	Machine     string `conf:"mini.machine.name"`
 
 	// Peers are all oms of the group, including this one. Without peers, this om is alone.
 	Peers      []raftnode.Peer

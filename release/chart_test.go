@@ -318,6 +318,9 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 	}
 	var environ []string
 	for _, e := range container.Env {
+		if from := e.ValueFrom; from != nil && from.FieldRef != nil && from.FieldRef.FieldPath == "spec.nodeName" {
+			values[e.Name] = "node7"
+		}
 		value := e.Value
 		for name, v := range values {
 			value = strings.ReplaceAll(value, "$("+name+")", v)
@@ -335,6 +338,9 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 	mounted := slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == "/tls" })
 	if certificate := c.String("mini.s3g.tls.cert.file"); mounted != (certificate == "/tls/tls.crt") {
 		t.Errorf("%s uses the certificate %q, mounted: %v", p.name, certificate, mounted)
+	}
+	if machine := c.String("mini.machine.name"); len(container.Command) == 1 && len(p.claims) > 0 && machine != "node7" {
+		t.Errorf("%s takes %q for its machine", p.name, machine)
 	}
 	switch container.Command[0] {
 	case "om":

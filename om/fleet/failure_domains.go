@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -16,10 +17,11 @@ type FailureDomain struct{ Rack, Machine string }
 
 // DomainOf returns the failure domain of a datanode.
 func DomainOf(n *commonpb.Node) FailureDomain {
+	machine := cmp.Or(n.GetMachine(), n.GetHost())
 	if rack := strings.Trim(n.GetRack(), "/"); rack != "" {
-		return FailureDomain{"/" + rack, n.GetHost()}
+		return FailureDomain{"/" + rack, machine}
 	}
-	return FailureDomain{DefaultRack, n.GetHost()}
+	return FailureDomain{DefaultRack, machine}
 }
 
 // Exposure says how much of a container the loss of a single failure domain would destroy, if its replicas are in

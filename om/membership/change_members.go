@@ -61,7 +61,7 @@ func (m *Member) Info() (*ompb.Response, error) {
 	recovery := m.node.Identity().Recovery
 	info := &ompb.GroupInfo{Process: m.process, Recovery: recovery, FeatureLevel: m.supportedLevel(), Id: m.cfg.ID,
 		ClusterId: id, Fresh: g.Fresh && id == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
-		SecretKey:    m.cfg.SecretKey,
+		SecretKey: m.cfg.SecretKey, Machine: m.cfg.Machine,
 		Acknowledged: m.progress.fromDatanodes()}
 	if info.Sums, err = m.node.RowSums(); err != nil {
 		return nil, err

@@ -171,10 +171,11 @@ func (x *Block) GetToken() []byte {
 type Node struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                      // UUID, kept in the datanode's directories
-	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`                                  // for people and for placement
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`                                  // for people, and for placement unless machine is set
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`                            // host:port of the data service
 	HttpAddress   string                 `protobuf:"bytes,4,opt,name=http_address,json=httpAddress,proto3" json:"http_address,omitempty"` // host:port of /healthz, /metrics
 	Rack          string                 `protobuf:"bytes,5,opt,name=rack,proto3" json:"rack,omitempty"`                                  // "" or "/default-rack" where unknown
+	Machine       string                 `protobuf:"bytes,6,opt,name=machine,proto3" json:"machine,omitempty"`                            // the setting mini.machine.name; "": the host is the machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +241,13 @@ func (x *Node) GetHttpAddress() string {
 func (x *Node) GetRack() string {
 	if x != nil {
 		return x.Rack
+	}
+	return ""
+}
+
+func (x *Node) GetMachine() string {
+	if x != nil {
+		return x.Machine
 	}
 	return ""
 }
@@ -374,13 +382,14 @@ const file_commonpb_common_proto_rawDesc = "" +
 	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x04R\x06length\x12\x14\n" +
-	"\x05token\x18\x06 \x01(\fR\x05token\"{\n" +
+	"\x05token\x18\x06 \x01(\fR\x05token\"\x95\x01\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12!\n" +
 	"\fhttp_address\x18\x04 \x01(\tR\vhttpAddress\x12\x12\n" +
-	"\x04rack\x18\x05 \x01(\tR\x04rack\"6\n" +
+	"\x04rack\x18\x05 \x01(\tR\x04rack\x12\x18\n" +
+	"\amachine\x18\x06 \x01(\tR\amachine\"6\n" +
 	"\bEncoding\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\rR\x04data\x12\x16\n" +
 	"\x06parity\x18\x03 \x01(\rR\x06parity\"M\n" +

@@ -12316,6 +12316,7 @@ type GroupInfo struct {
 	Process       uint64     `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
 	FeatureLevel  uint32     `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
 	BootId        string     `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
+	Machine       string     `protobuf:"bytes,201,opt,name=machine,proto3" json:"machine,omitempty"`                                // its setting mini.machine.name
 	Sums          []*RowSum  `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
 	Damage        []*Finding `protobuf:"bytes,421,rep,name=damage,proto3" json:"damage,omitempty"`                                  // what GetGroup.scrub has found
 	unknownFields protoimpl.UnknownFields
@@ -12488,6 +12489,13 @@ func (x *GroupInfo) GetFeatureLevel() uint32 {
 func (x *GroupInfo) GetBootId() string {
 	if x != nil {
 		return x.BootId
+	}
+	return ""
+}
+
+func (x *GroupInfo) GetMachine() string {
+	if x != nil {
+		return x.Machine
 	}
 	return ""
 }
@@ -21226,7 +21234,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
 	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\" \n" +
 	"\bGetGroup\x12\x14\n" +
-	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\x8b\x05\n" +
+	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\xa6\x05\n" +
 	"\tGroupInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -21250,7 +21258,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\facknowledged\x18n \x01(\x04R\facknowledged\x12\x19\n" +
 	"\aprocess\x18\xb4\x01 \x01(\x04R\aprocess\x12$\n" +
 	"\rfeature_level\x18\xbe\x01 \x01(\rR\ffeatureLevel\x12\x18\n" +
-	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12%\n" +
+	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12\x19\n" +
+	"\amachine\x18\xc9\x01 \x01(\tR\amachine\x12%\n" +
 	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sums\x12*\n" +
 	"\x06damage\x18\xa5\x03 \x03(\v2\x11.ozone.om.FindingR\x06damage\"Z\n" +
 	"\x06RowSum\x12\x14\n" +

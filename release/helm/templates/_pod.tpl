@@ -51,6 +51,7 @@ spec:
       command: {{ .server.command | toJson }}
       env: &env
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+        - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
         - name: ZONE
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
         - {name: GOMEMLIMIT, valueFrom: {resourceFieldRef: {resource: limits.memory}}}

@@ -27,6 +27,7 @@ om:
   keys: [admin.key, secret.key]
   settings:
     ozone.om.node.id: $(POD_NAME)
+    mini.machine.name: $(NODE_NAME)
     ozone.om.s3.secret.key.file: /keys/secret.key
     ozone.metadata.dirs: /data/metadata
 {{- if .Values.om.repair }}
@@ -57,6 +58,7 @@ datanode:
   settings:
     hdds.datanode.hostname: $(POD_NAME).{{ $name }}-datanode
     hdds.datanode.dir: {{ range $i, $_ := .Values.datanode.disks }}{{ if $i }},{{ end }}/disk{{ $i }}/hdds{{ end }}
+    mini.machine.name: $(NODE_NAME)
     mini.datanode.rack: $(ZONE)
 gateway:
   first: [ozone, admin, om, status, --wait] # in an upgrade, the oms come first
