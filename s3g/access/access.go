@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/cache"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
@@ -41,6 +42,8 @@ type Control struct {
 	Policies *cache.Documents[*authz.Policy]
 	// Granted is called for each permission that a request gets; may be nil. Tests compare them with what it changes.
 	Granted func(r *request.Request, q *authz.Question)
+
+	signingKeys *sigv4.KeyCache
 }
 
 // New returns the access control for store.
@@ -50,6 +53,7 @@ func New(cfg Security, store storage.Store) (*Control, error) {
 	a.named = cache.NewUsers(func(ctx context.Context, name string) (client.User, error) {
 		return store.GetUser(ctx, client.UserQuery{Name: name})
 	}, time.Now)
+	a.signingKeys = sigv4.NewKeyCache()
 	var err error
 	a.IAM, err = iam.New(store, iam.Config{
 		RootAccessKey: cfg.RootAccessKey, RootSecretKey: cfg.RootSecretKey, SessionKey: cfg.AdminKey, Now: time.Now,

@@ -91,6 +91,7 @@ func (a *Control) verifySignature(r *request.Request, secret string) error {
 		return s3err.SignatureDoesNotMatch.Withf("Presigned URLs with %s need AWS Signature Version 4.", r.Target.Sub)
 	}
 	r.Auth.HostBucket = request.VirtualBucket(r.Host, a.Domains)
+	r.Auth.Keys = a.signingKeys
 	err := r.Auth.Verify(r.Request, secret)
 	if err == nil || r.Received.Host == r.Host ||
 		request.VirtualBucket(r.Received.Host, a.Domains) != r.Auth.HostBucket {

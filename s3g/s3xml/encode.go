@@ -16,8 +16,11 @@ import (
 
 // Marshal returns the document of v, one of this package's response structs, with the XML
 // declaration. It panics for unsupported types, which the tests of this package detect.
-func Marshal(v any) []byte {
-	b := append(make([]byte, 0, 1024), xml.Header...)
+func Marshal(v any) []byte { return Append(make([]byte, 0, 1024), v) }
+
+// Append appends the result of Marshal to b.
+func Append(b []byte, v any) []byte {
+	b = append(b, xml.Header...)
 	rv := reflect.Indirect(reflect.ValueOf(v))
 	p := planOf(rv.Type())
 	if p.root == "" {

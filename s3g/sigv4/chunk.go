@@ -19,7 +19,7 @@ type ChunkSigner struct {
 
 // ChunkSigner returns the verifier for the body of a request that Verify has accepted.
 func (a Auth) ChunkSigner(secret string) *ChunkSigner {
-	return &ChunkSigner{auth: a, key: a.Scope.signingKey(secret), previous: a.Signature}
+	return &ChunkSigner{auth: a, key: a.Keys.signingKey(a.Scope, secret), previous: a.Signature}
 }
 
 // Chunk checks the signature of a chunk whose data has the given SHA-256 sum.

@@ -76,6 +76,8 @@ type Auth struct {
 	// HostBucket must be set before Verify if the bucket is in the host name. Version 2 signs it
 	// as part of the path.
 	HostBucket string
+	// Keys may be set before Verify, to save time.
+	Keys *KeyCache
 }
 
 // Parse parses the signature of r without verifying it. The error for a malformed or expired one

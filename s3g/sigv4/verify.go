@@ -40,7 +40,7 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 	if err != nil {
 		return a.mismatch("", "")
 	}
-	key := a.Scope.signingKey(secret)
+	key := a.Keys.signingKey(a.Scope, secret)
 	var firstString, firstRequest string
 	for _, path := range pathForms(r.URL) {
 		request := a.canonicalRequest(r, path, true, false)

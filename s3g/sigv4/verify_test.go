@@ -71,6 +71,10 @@ func TestPublishedVectors(t *testing.T) {
 			if err := a.Verify(r, exampleSecret); err != nil {
 				t.Error(err)
 			}
+			a.Keys = sigv4.NewKeyCache()
+			if err := a.Verify(r, exampleSecret); err != nil {
+				t.Errorf("with a cache: %v", err)
+			}
 			if err := a.Verify(r, exampleSecret+"x"); code(err) != "SignatureDoesNotMatch" {
 				t.Errorf("wrong secret: %v", err)
 			}
