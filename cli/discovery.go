@@ -44,6 +44,10 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	}
 	settings := map[string]string{OMAddressKey: stores[chosen].OM}
 	if key := stores[chosen].AdminKey; key != "" && !c.IsSet("ozone.admin.key.file") {
+		if stores[chosen].KeyLost {
+			return nil, ozerr.New(ozerr.Unavailable, "the server runs, but none of its disks has its admin key, "+
+				"such as %s: mount the disks again; the log of the server says why they were lost", key)
+		}
 		settings["ozone.admin.key.file"] = key
 	}
 	for name, value := range settings {

@@ -25,9 +25,8 @@ type ClusterStatus struct {
 	// When a check of the store has last passed, and one that has read all data; zero: never.
 	CheckPassed, DataCheckPassed time.Time
 
-	// Only a store on several disks of one machine has these.
-	Disks     []StoreDisk
-	RoomBytes uint64 // the size of the large objects that still fit
+	Disks     []StoreDisk // only in a store on several disks of one machine
+	RoomBytes uint64      // the size of the large objects that still fit
 }
 
 // StoreDisk is a disk of a store on several disks of one machine, or a folder that could become one.
@@ -63,7 +62,9 @@ type SpaceSample struct {
 
 // Problem is something that needs the operator's attention.
 type Problem struct {
-	Error   bool // objects cannot be read or written; otherwise it is a warning
+	Kind    string // such as "datanodes-down"; unlike the sentences, it is the same in every release
+	Count   uint64 // how many things are affected, which may be more than Items names; om sets it
+	Error   bool   // objects cannot be read or written; otherwise it is a warning
 	Title   string
 	Meaning string
 	Action  string   // what to do
@@ -80,6 +81,7 @@ func (c *Client) ReportProblems(ctx context.Context, source string, problems []P
 			severity = ompb.Problem_ERROR
 		}
 		op.Problems = append(op.Problems, &ompb.Problem{
+			Kind:     p.Kind,
 			Severity: severity,
 			Title:    p.Title,
 			Meaning:  p.Meaning,
@@ -89,6 +91,14 @@ func (c *Client) ReportProblems(ctx context.Context, source string, problems []P
 	}
 	_, err := c.submit(ctx, ompb.New(op))
 	return err
+}
+
+// Room returns how many bytes of large objects still fit into a bucket with the redundancy of b, and how many would fit
+// if the disks were empty. Quotas are not considered.
+func (c *Client) Room(ctx context.Context, b Bucket) (free, whenEmpty uint64, err error) {
+	redundancy := &ompb.ReplicationConfig{Replication: b.Replication, Scheme: b.Scheme}
+	resp, err := c.submit(ctx, ompb.New(&ompb.GetStatus{RoomFor: redundancy}))
+	return resp.GetStatus().GetRoomBytes(), resp.GetStatus().GetRoomWhenEmptyBytes(), err
 }
 
 // Status returns the status of the cluster.
@@ -118,6 +128,8 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 	}
 	for _, p := range s.GetProblems() {
 		out.Problems = append(out.Problems, Problem{
+			Kind:    p.Kind,
+			Count:   p.Count,
 			Error:   p.Severity == ompb.Problem_ERROR,
 			Title:   p.Title,
 			Meaning: p.Meaning,

@@ -3,9 +3,11 @@ package local
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -29,43 +31,22 @@ func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Respon
 		st = resp.GetStatus()
 	}
 	now := s.set.Status()
-	var room []uint64
 	for _, d := range now.Disks {
-		disk := describeDisk(d, nodes)
-		if st.Disks = append(st.Disks, disk); disk.State == client.DiskOK {
-			room = append(room, disk.FreeBytes/uint64(max(d.Sharers, 1)))
-		}
+		st.Disks = append(st.Disks, describeDisk(d, nodes))
 	}
-	scheme, _ := ompb.ParseScheme(st.GetEncoding().GetDefaultScheme())
-	if st.GetEncoding().GetDefaultScheme() == client.SchemeAuto {
-		scheme, _ = ompb.ParseScheme(st.Encoding.AutoScheme)
-	}
-	if scheme.Shards() == 0 {
-		scheme = ompb.Scheme{Data: 1, Parity: s.c.opts.Replication - 1}
-	}
-	scheme.Parity = min(scheme.Parity, max(len(room)-1, 0))
-	st.RoomBytes = scheme.Room(room)
-	speakOfDisks(st.Problems)
 	// The cause comes first.
 	st.Problems = append(s.problems(now, st.Disks, refilling(now, nodes), down), st.Problems...)
 	slices.SortStableFunc(st.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
 	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
 }
 
-// speakOfDisks changes om's advice, which is for clusters. Here a datanode is a disk, and nobody can start one.
-func speakOfDisks(problems []*ompb.Problem) {
-	words := strings.NewReplacer(
-		"ozone admin datanode decommission", "ozone admin disk remove", "ozone admin datanode", "ozone admin datanode",
-		"Start the datanodes that are down", "Mount the missing disks", "If their disks are", "If they are",
-		"Start the datanode or replace", "Mount or replace", "Start datanodes", "Mount or replace lost disks",
-		"Start or add datanodes", "Add a disk", "start or add datanodes", "replace the lost disks, or add one",
-		"datanodes are running", "disks work", "Add datanodes or disks", "Add disks",
-		"or make it larger.", "or restart the server with --metadata-dir and a folder on a disk that has room.",
-		"The cluster is", "The store is",
-		"a datanode or a disk", "a disk", "a disk or a datanode", "a disk", "datanode", "disk")
-	for _, p := range problems {
-		p.Meaning, p.Action = words.Replace(p.Meaning), words.Replace(p.Action)
+// reason returns why a disk cannot be used, in a few words. If a system call has failed, its error is the reason, and
+// the chain of operations that led to the call is left to the log.
+func reason(trouble error) string {
+	if errno, ok := errors.AsType[syscall.Errno](trouble); ok {
+		return errno.Error()
 	}
+	return trouble.Error()
 }
 
 func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
@@ -75,7 +56,7 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	case d.ID == "":
 		disk.State, disk.Reason = client.DiskUnused, d.Trouble.Error()
 	case d.Trouble != nil:
-		disk.State, disk.Reason = client.DiskLost, d.Trouble.Error()
+		disk.State, disk.Reason = client.DiskLost, reason(d.Trouble)
 	case leaving(d, nodes):
 		disk.State = client.DiskLeaving
 	}
@@ -125,53 +106,59 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 			items[d.State] = append(items[d.State], d.Path+": "+d.Reason)
 		}
 	}
-	add := func(applies bool, severity ompb.Problem_Severity, title, meaning, action string, items ...string) {
+	add := func(applies bool, kind string, severity ompb.Problem_Severity, title, meaning, action string,
+		items ...string) {
 		if applies {
 			all = append(all, &ompb.Problem{Severity: severity, Title: title, Meaning: meaning, Action: action,
-				Items: items})
+				Kind: kind, Count: uint64(len(items)), Items: items})
 		}
 	}
 	lost, unused, going := items[client.DiskLost], items[client.DiskUnused], items[client.DiskLeaving]
-	add(now.Stuck != nil, ompb.Problem_ERROR, "The store is read-only",
+	add(now.Stuck != nil, "read-only", ompb.Problem_ERROR, "The store is read-only",
 		fmt.Sprintf("Changes would not be safe: %v.", now.Stuck),
 		"Mount the lost disks again, or make room on full ones; writing then goes on by itself. If the disks are lost "+
 			"for good, stop the server and run: ozone admin disk recover "+strings.Join(
 			slices.Concat(items[client.DiskOK], going), " "))
-	add(down != nil, ompb.Problem_ERROR, "The metadata is not available",
+	add(down != nil, "metadata-unavailable", ompb.Problem_ERROR, "The metadata is not available",
 		fmt.Sprintf("Requests fail for now: %v.", down),
 		"Wait: om is restarted, on another disk if necessary. The log of the server has the details.")
-	add(now.Damaged, ompb.Problem_ERROR, "The copies of the metadata are incomplete",
+	add(now.Damaged, "journal-damaged", ompb.Problem_ERROR, "The copies of the metadata are incomplete",
 		"A file of the journal is deleted or damaged on all disks. It is being written again from om's tables.",
 		"Do not stop the server: it may not start again. If this lasts, the log of the server says why.")
-	add(len(lost) > now.Bearable, ompb.Problem_ERROR, english.Plural(len(lost), "disk", "")+" lost",
+	add(len(lost) > now.Bearable, "too-many-disks-lost", ompb.Problem_ERROR,
+		english.Plural(len(lost), "disk", "")+" lost",
 		"That is more than the store is laid out for, so these disks may have the only copies of some objects.",
 		"Keep these disks, and do not erase them. Mount them again, if necessary after a repair of the file system. "+
 			`Those that are read-only are still read: "ozone admin disk replace OLD NEW" saves their data.`, lost...)
-	add(len(lost) > 0 && len(lost) <= now.Bearable, ompb.Problem_WARNING, english.Plural(len(lost), "disk", "")+" lost",
+	add(len(lost) > 0 && len(lost) <= now.Bearable, "disks-lost", ompb.Problem_WARNING,
+		english.Plural(len(lost), "disk", "")+" lost",
 		"The store uses the other disks, and fewer of them may fail.",
 		`Mount the disk again, or an empty one in its place: it is used within seconds. "ozone admin disk replace OLD `+
 			`NEW" uses another folder, and "ozone admin disk remove OLD" goes on with fewer disks.`, lost...)
-	add(len(filling) > 0, ompb.Problem_WARNING, english.Plural(len(filling), "disk", "")+" being rebuilt",
+	add(len(filling) > 0, "disks-rebuilding", ompb.Problem_WARNING,
+		english.Plural(len(filling), "disk", "")+" being rebuilt",
 		"The data of the disk that was there before are not rebuilt yet, so fewer disks may fail.",
 		`Wait before you swap another disk, and keep the old one: "ozone admin disk add" takes it back with its data.`,
 		filling...)
-	add(len(unused) > 0, ompb.Problem_WARNING, english.Plural(len(unused), "folder", "")+" not used",
+	add(len(unused) > 0, "folders-unused", ompb.Problem_WARNING, english.Plural(len(unused), "folder", "")+" not used",
 		"The server was started with these folders, but they are no disks of the store.",
 		`Mount a disk there, or run "ozone admin disk add FOLDER", or leave the folder out at the next start.`,
 		unused...)
-	add(len(going) > 0, ompb.Problem_WARNING, english.Plural(len(going), "disk", "")+" being removed",
+	add(len(going) > 0, "disks-leaving", ompb.Problem_WARNING, english.Plural(len(going), "disk", "")+" being removed",
 		"The data are being moved to the other disks, which need room for them.",
 		`Keep the disk until "ozone admin disk list" says that it was removed. "ozone admin disk add" keeps it.`,
 		going...)
-	add(len(now.Unnamed) > 0, ompb.Problem_WARNING, "The command line of the server names too few disks",
+	add(len(now.Unnamed) > 0, "disks-not-named", ompb.Problem_WARNING,
+		"The command line of the server names too few disks",
 		"If the disks that it names are lost, the next start may not find these, and create a new, empty store.",
 		"Add these folders to the command line, and restart the server.", now.Unnamed...)
-	add(now.Cramped, ompb.Problem_ERROR, "The metadata has too few copies",
+	add(now.Cramped, "no-room-for-journal", ompb.Problem_ERROR, "The metadata has too few copies",
 		"No disk has room for another copy, so nothing new is stored.", "Free space on a disk, or add one.")
-	add(now.FewCopies && !now.Cramped && now.Stuck == nil, ompb.Problem_WARNING, "The metadata is being copied",
+	add(now.FewCopies && !now.Cramped && now.Stuck == nil, "journal-copying", ompb.Problem_WARNING,
+		"The metadata is being copied",
 		"A disk with a copy was lost or slow, so another disk gets one.",
 		"Nothing. If it lasts, the log of the server says why.")
-	add(s.om.displaced(), ompb.Problem_WARNING, "The tables are not in the folder for metadata",
+	add(s.om.displaced(), "tables-displaced", ompb.Problem_WARNING, "The tables are not in the folder for metadata",
 		"That folder could not be used, so om keeps its tables on a disk for data, which may be slower.",
 		"Check its disk, then restart the server.", s.c.opts.TablesDir)
 	return all

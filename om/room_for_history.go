@@ -23,23 +23,18 @@ func (s *Server) freeSpace() (r history.Room) {
 	if t == nil {
 		return r
 	}
-	var capacity, free, least []uint64
+	var nodes []fleet.Status
 	for _, info := range t.nodes.All() {
 		n := s.view.Status(info.Node.Id)
 		switch {
 		case n.Health == fleet.Dead || info.State() != ompb.InService:
 		case n.Seen.IsZero(): // the others may be the full ones
 			return r
-		case n.Capacity > 0: // else all its disks have failed
-			capacity = append(capacity, n.Capacity)
-			free = append(free, n.Remaining-min(n.Remaining, s.cfg.Blocks.MinFree))
-			least = append(least, fleet.LeastRoom(n.Capacity, s.cfg.Blocks.MinFree))
+		default:
+			nodes = append(nodes, n)
 		}
 	}
-	scheme := t.blocks.DefaultScheme()
-	if scheme.Data == 0 || len(capacity) <= scheme.Parity { // replicas take as much room as one data shard with parity
-		scheme = ompb.Scheme{Data: 1, Parity: max(1, min(s.cfg.Blocks.Replication, len(capacity))) - 1}
-	}
-	r.Capacity, r.Free, r.Least = scheme.Room(capacity), scheme.Room(free), scheme.Room(least)
+	room := t.blocks.Room(nodes, nil)
+	r.Capacity, r.Free, r.Least = room.Capacity, room.Free, room.Reserved
 	return r
 }

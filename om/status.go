@@ -27,6 +27,10 @@ const shownSamples = 100
 // Status returns the problems of the cluster and how full it is. Only the leader knows them; other oms
 // return NotLeader.
 func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
+	return s.getStatus(ctx, &ompb.GetStatus{})
+}
+
+func (s *Server) getStatus(ctx context.Context, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
 	t, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -90,6 +94,8 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		f.MoreMissing = len(missing.GetNext()) > 0
 	}
 	response := status.Assess(f)
+	room := t.blocks.Room(f.Working(), req.RoomFor)
+	response.RoomBytes, response.RoomWhenEmptyBytes = room.Free, room.Capacity
 	response.History = s.growth.Samples(shownSamples)
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes

@@ -65,6 +65,7 @@ type page struct {
 	MoreContainers         bool
 	Health                 []pageHealth    // of the containers; only on the leader
 	Problems               []*ompb.Problem // of the cluster
+	Room                   uint64          // bytes of objects that still fit
 	Free, Used             uint64          // bytes, of all datanodes
 	HealthyNodes           int
 	At                     string
@@ -110,7 +111,8 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 			c.Nodes[i] = cmp.Or(s.view.Status(id).Node.GetAddress(), id)
 		}
 	}
-	p.Problems = s.problems(ctx)
+	status := s.statusForPage(ctx)
+	p.Problems, p.Room = status.Problems, status.RoomBytes
 	return p, err
 }
 
@@ -129,17 +131,18 @@ func (*page) Ago(ns int64) string { return humanize.Time(time.Unix(0, ns)) }
 // Usable returns the used and the free space, in bytes, without the data of other programs on the disks.
 func (p *page) Usable() uint64 { return p.Used + p.Free }
 
-// problems returns the problems of the cluster. If there is no leader, that is the only one.
-func (s *Server) problems(ctx context.Context) []*ompb.Problem {
+// statusForPage returns the status of the cluster. If there is no leader, that is the only problem.
+func (s *Server) statusForPage(ctx context.Context) *ompb.ClusterStatus {
 	status, err := s.clusterStatus(ctx)
 	if err != nil {
-		return []*ompb.Problem{{
+		return &ompb.ClusterStatus{Problems: []*ompb.Problem{{
+			Kind:     "status-unknown",
 			Severity: ompb.Problem_ERROR, Title: "The cluster has no leader",
 			Meaning: "Nothing can be read or written: " + cmp.Or(s.member.Outage(), err).Error() + ".",
 			Action:  "Start the other oms. More than half of them must run.",
-		}}
+		}}}
 	}
-	return status.Problems
+	return status
 }
 
 // pageHealths returns the number of containers by health, with the CSS class that marks bad ones.

@@ -45,6 +45,7 @@ func (s *Server) name() string {
 func (s *Server) problems(now time.Time) (all []client.Problem) {
 	if file, end := s.front.CertificateExpires(); file != "" && end.Sub(now) < frontend.ExpiryWarning {
 		p := client.Problem{
+			Kind:    "certificates-expiring",
 			Title:   "TLS certificates expire soon",
 			Meaning: "After that, clients refuse to connect to these servers.",
 			Action:  "Replace the files. Servers load new certificates without a restart.",
@@ -52,14 +53,15 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 				file, s.name(), humanize.RelTime(end, now, "ago", "from now"))},
 		}
 		if !end.After(now) {
-			p.Error, p.Title, p.Meaning = true, "TLS certificates have expired", "Clients refuse to connect to "+
-				"these servers."
+			p.Kind, p.Error = "certificates-expired", true
+			p.Title, p.Meaning = "TLS certificates have expired", "Clients refuse to connect to these servers."
 			p.Items = []string{file + " on " + s.name()}
 		}
 		all = append(all, p)
 	}
 	if missing := s.cfg.ClusterKeys.Missing(); len(missing) > 0 {
 		p := client.Problem{
+			Kind:    "encryption-keys-missing",
 			Error:   true,
 			Title:   "Keys of encrypted objects are missing",
 			Meaning: "Objects that were encrypted with them cannot be read.",
@@ -77,6 +79,7 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 			continue
 		}
 		all = append(all, client.Problem{
+			Kind:  "open-mode",
 			Title: "Anyone can use this store",
 			Meaning: "It is in open mode, and other machines may be able to reach it. " +
 				"Any access key can read and delete everything.",
@@ -98,11 +101,13 @@ func (s *Server) expiringKeys(ctx context.Context, now time.Time) []client.Probl
 		return nil
 	}
 	soon := client.Problem{
+		Kind:    "access-keys-expiring",
 		Title:   "Access keys expire soon",
 		Meaning: "After that, programs that use them are refused.",
 		Action:  "Create new keys for these programs, or change when the keys expire.",
 	}
 	expired := client.Problem{
+		Kind:    "access-keys-expired",
 		Title:   "Access keys have expired",
 		Meaning: "Programs that still use them are refused.",
 		Action:  "Create new keys for programs that need them, and delete the expired ones.",

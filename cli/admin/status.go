@@ -74,12 +74,9 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 	b.WriteString(encodingSummary(encoding))
 	if len(s.Disks) > 0 {
 		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
-		fmt.Fprintf(&b, "Space      room for %s of objects; %s of %s used\n", humanize.IBytes(s.RoomBytes),
-			humanize.IBytes(s.UsedBytes), humanize.IBytes(s.CapacityBytes))
-	} else {
-		fmt.Fprintf(&b, "Disks      %s used, %s free of %s\n", humanize.IBytes(s.UsedBytes),
-			humanize.IBytes(s.FreeBytes), humanize.IBytes(s.CapacityBytes))
 	}
+	fmt.Fprintf(&b, "Space      room for %s of objects; %s of %s used\n", humanize.IBytes(s.RoomBytes),
+		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.CapacityBytes))
 	if !s.Full.IsZero() {
 		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
 	}
@@ -138,7 +135,7 @@ type statusJSON struct {
 	Datanodes     int           `json:"datanodes"`
 	Encoding      *encodingJSON `json:"encoding,omitempty"`
 	Disks         []diskJSON    `json:"disks,omitempty"`
-	RoomBytes     uint64        `json:"roomBytes,omitempty"`
+	RoomBytes     uint64        `json:"roomBytes"`
 	Jobs          []jobJSON     `json:"jobs,omitempty"`
 
 	CheckPassed     time.Time `json:"checkPassed,omitzero"`
@@ -155,6 +152,8 @@ type jobJSON struct {
 }
 
 type problemJSON struct {
+	Kind     string   `json:"kind"`
+	Count    uint64   `json:"count,omitempty"`
 	Severity string   `json:"severity"`
 	Title    string   `json:"title"`
 	Meaning  string   `json:"meaning"`
@@ -190,7 +189,8 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		if p.Error {
 			severity = "ERROR"
 		}
-		out.Problems = append(out.Problems, problemJSON{severity, p.Title, p.Meaning, p.Action, p.Items})
+		out.Problems = append(out.Problems,
+			problemJSON{p.Kind, p.Count, severity, p.Title, p.Meaning, p.Action, p.Items})
 	}
 	return out
 }

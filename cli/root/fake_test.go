@@ -590,12 +590,12 @@ func (f *fakeCluster) Status(context.Context) (client.ClusterStatus, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := client.ClusterStatus{
-		Objects: 12_345, ObjectBytes: 5 << 30, UsedBytes: 15 << 30, FreeBytes: 285 << 30, CapacityBytes: 300 << 30, OMs: 3, Datanodes: len(f.nodes),
+		Objects: 12_345, ObjectBytes: 5 << 30, UsedBytes: 15 << 30, FreeBytes: 285 << 30, RoomBytes: 95 << 30, CapacityBytes: 300 << 30, OMs: 3, Datanodes: len(f.nodes),
 	}
 	for _, n := range f.nodes {
 		if n.Health != "HEALTHY" {
 			s.Problems = append(s.Problems, client.Problem{
-				Title: "1 datanode down", Meaning: "Its objects are read from other copies.", Action: "Start it again.", Items: []string{n.Host},
+				Kind: "datanodes-down", Count: 1, Title: "1 datanode down", Meaning: "Its objects are read from other copies.", Action: "Start it again.", Items: []string{n.Host},
 			})
 		}
 	}

@@ -30,6 +30,8 @@ type Store struct {
 	Spares []string `json:"spares,omitempty"`
 	// AdminKeyChecksum is the KeyChecksum of the admin key that the store uses.
 	AdminKeyChecksum string `json:"adminKeyChecksum,omitempty"`
+	// KeyLost is set by Find if the store has several disks, and the admin key can be read from none of them.
+	KeyLost bool `json:"-"`
 }
 
 // KeyChecksum identifies a key without revealing the key.
@@ -120,13 +122,21 @@ func read(name string) (s Store, ok bool) {
 		return s, false
 	}
 	err = json.NewDecoder(f).Decode(&s)
-	for _, spare := range s.Spares {
-		if holdsKey(s.AdminKey, s.AdminKeyChecksum) {
-			break
-		}
-		s.AdminKey = spare
+	if len(s.Spares) > 0 {
+		s.chooseKey()
 	}
 	return s, err == nil
+}
+
+// chooseKey sets AdminKey to the first intact copy of the key.
+func (s *Store) chooseKey() {
+	for _, path := range append([]string{s.AdminKey}, s.Spares...) {
+		if holdsKey(path, s.AdminKeyChecksum) {
+			s.AdminKey = path
+			return
+		}
+	}
+	s.KeyLost = true
 }
 
 // holdsKey reports whether the key with the checksum can be read from a file within a second. Its disk may hang.

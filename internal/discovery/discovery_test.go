@@ -72,3 +72,17 @@ func TestFindIgnores(t *testing.T) {
 		t.Errorf("found %+v, which every user can read", got)
 	}
 }
+
+func TestKeyIsLostWithAllDisks(t *testing.T) {
+	dirs := []string{t.TempDir()}
+	withdraw, err := Announce(dirs, Store{AdminKey: dirs[0] + "/1/admin.key", Spares: []string{dirs[0] + "/2/admin.key"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if found := Find(dirs); len(found) != 1 || !found[0].KeyLost {
+		t.Errorf("found %+v", found)
+	}
+	if err := withdraw(); err != nil {
+		t.Error(err)
+	}
+}

@@ -30,7 +30,6 @@ type Info struct {
 	Trouble        error // why it cannot be used
 	Journal        bool  // it has a copy of the journal
 	Capacity, Free uint64
-	Sharers        int // the disks on its file system, with itself
 }
 
 // Status returns the state of all disks. It uses none of them.
@@ -50,11 +49,6 @@ func (s *Set) Status() Status {
 		for _, d := range s.working([]string{m.ID}) {
 			info.Trouble, info.Journal = nil, slices.Contains(now.Journal, m.ID)
 			info.Capacity, info.Free = d.Space()
-			for _, other := range inUse {
-				if other.device == d.device {
-					info.Sharers++
-				}
-			}
 		}
 		st.Disks = append(st.Disks, info)
 	}

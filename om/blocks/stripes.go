@@ -3,6 +3,7 @@
 package blocks
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -29,9 +30,15 @@ func (a *allocator) wantedScheme(r allocRequest) ompb.Scheme {
 		func() ompb.Scheme { return fleet.AutoScheme(a.cluster()) })
 }
 
-// DefaultScheme returns the scheme of buckets that have chosen none, zero for replicas.
-func (m *Manager) DefaultScheme() ompb.Scheme {
-	return m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
+// Room returns the room on some datanodes for the objects of a bucket with a redundancy; nil stands for the default.
+func (m *Manager) Room(nodes []fleet.Status, redundancy *ompb.ReplicationConfig) fleet.Room {
+	replication := cmp.Or(redundancy.GetReplication(), fleet.ReplicationName(m.cfg.Replication))
+	scheme := m.alloc.wantedScheme(allocRequest{replication: replication, scheme: redundancy.GetScheme()})
+	replicas := 3
+	if replication == ompb.ReplicationOne {
+		replicas = 1
+	}
+	return fleet.RoomOn(nodes, scheme, replicas, m.cfg.MinFree)
 }
 
 // layout returns the scheme of the request's blocks with the datanodes that work and have room; zero for replicas.

@@ -24,15 +24,15 @@ func failedCheck(f *Facts) *ompb.Problem {
 	}
 	title := fmt.Sprintf("The last check of the store failed (%s)", f.relative(time.Unix(0, last.FinishedNs)))
 	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
-		return problem(ompb.Problem_WARNING, title,
+		return problem("check-incomplete", ompb.Problem_WARNING, title,
 			"Some copies of data or metadata were missing or damaged, or could not be checked.",
 			`Data are repaired and checked again by themselves. To check now, run "ozone admin check". `+
 				"docs/check.md explains the findings.", items)
 	}
-	meaning := "The metadata contradicts itself or the datanodes."
+	meaning := "The metadata contradicts itself or the " + f.holder() + "s."
 	if last.DeletionsStopped {
 		meaning += " No bytes are deleted, so deleted objects free no space."
 	}
-	return problem(ompb.Problem_ERROR, title, meaning,
+	return problem("check-failed", ompb.Problem_ERROR, title, meaning,
 		`"ozone admin check" names the affected objects, and docs/check.md says what to do.`, items)
 }

@@ -9,8 +9,9 @@ import (
 
 func clocks(f *Facts) *ompb.Problem {
 	if f.Unconfirmed {
-		return problem(ompb.Problem_WARNING, "The date may be wrong", "The machine was off for long, "+
-			"or its clock is wrong. An hour after the start, objects begin to expire by this date.",
+		return problem("date-unconfirmed", ompb.Problem_WARNING, "The date may be wrong",
+			"The machine was off for long, or its clock is wrong. "+
+				"An hour after the start, objects begin to expire by this date.",
 			"Check the date of the machine now. If it is right, there is nothing to do.", []string{f.Clock})
 	}
 	var wrong []string
@@ -22,7 +23,7 @@ func clocks(f *Facts) *ompb.Problem {
 			wrong = append(wrong, m.ID+": "+m.Clock)
 		}
 	}
-	return warning("Clocks disagree",
+	return warning("om-clocks", "Clocks disagree",
 		"Until they agree, nothing expires, and an om with a wrong clock does not lead.",
 		"Check the time synchronisation (NTP) of the machines.", wrong)
 }
@@ -37,7 +38,7 @@ func datanodeClocks(f *Facts) *ompb.Problem {
 			wrong = append(wrong, fmt.Sprintf("%s (%s) is %s behind om", n.Node.GetHost(), n.ID, -d.Round(time.Second)))
 		}
 	}
-	return warning(plural(len(wrong), "datanode")+" with a wrong clock",
+	return warning("datanode-clocks", plural(len(wrong), "datanode")+" with a wrong clock",
 		"In secure mode, a datanode whose clock is an hour ahead refuses to read and write. "+
 			"The times in its log are wrong, too.", "Check the time synchronisation (NTP) of these machines.", wrong)
 }

@@ -8,6 +8,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// Working returns the datanodes that get new blocks if they have room.
+func (f *Facts) Working() (nodes []fleet.Status) {
+	for _, n := range f.Datanodes {
+		if n.Health == fleet.Healthy && !f.OutOf[n.ID] && !fleet.AllFailed(n.Disks) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
 func deadDatanodes(f *Facts) *ompb.Problem {
 	var down []string
 	for _, n := range f.Datanodes {
@@ -19,7 +29,7 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 			down = append(down, fmt.Sprintf("%s (%s), %s", n.Node.GetHost(), n.ID, last))
 		}
 	}
-	return warning(plural(len(down), "datanode")+" down",
+	return warning("datanodes-down", plural(len(down), "datanode")+" down",
 		"Objects are read from other copies, and missing copies are replaced after some minutes.",
 		"Start them again. If a disk or machine was replaced, there is nothing to do for its old datanode: "+
 			"om forgets it when its data has been copied, at once with \"ozone admin datanode forget ID\".", down)
@@ -35,17 +45,17 @@ func failedDisks(f *Facts) *ompb.Problem {
 			}
 		}
 	}
-	return warning(plural(len(failed), "disk")+" failed",
+	return warning("disks-failed", plural(len(failed), "disk")+" failed",
 		"The contents are copied from other datanodes to other disks.",
 		"Check the disks, and replace them if necessary. The log of the datanode has the details.", failed)
 }
 
 func unadoptedDatanodes(f *Facts) *ompb.Problem {
 	if f.Unused != nil {
-		return problem(ompb.Problem_ERROR, "The datanodes do not follow this metadata",
+		return problem("metadata-not-followed", ompb.Problem_ERROR, "The datanodes do not follow this metadata",
 			"The om that gave this status serves no clients.", f.Unused.Error(), f.Unadopted)
 	}
-	return warning(plural(len(f.Unadopted), "datanode")+" not adopted",
+	return warning("datanodes-not-adopted", plural(len(f.Unadopted), "datanode")+" not adopted",
 		"They still follow the metadata from before the recovery, so they are not used.",
 		"Run: "+ompb.AdoptCommand, f.Unadopted)
 }
@@ -56,10 +66,10 @@ func foreignDatanodes(f *Facts) *ompb.Problem {
 	case len(f.Foreign) == 0:
 		return nil
 	case len(f.Datanodes) > 0:
-		return warning(title, "They report to this cluster, but are ignored.",
+		return warning("foreign-datanodes", title, "They report to this cluster, but are ignored.",
 			"Correct the addresses of om in their settings.", f.Foreign)
 	}
-	return problem(ompb.Problem_ERROR, title,
+	return problem("only-foreign-datanodes", ompb.Problem_ERROR, title,
 		"This cluster is new and has no datanodes. Perhaps the oms have lost their metadata.",
 		"If so, restore it (docs/backup.md): the objects are still on the datanodes. Otherwise correct the settings.",
 		f.Foreign)

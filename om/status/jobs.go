@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -11,12 +12,14 @@ import (
 func jobProblems(f *Facts) (all []*ompb.Problem) {
 	for _, j := range f.Jobs {
 		r := j.Report
-		title, item := r.Title+" has fallen behind", j.Job+": nothing is known to be complete"
+		kind, title := strings.ToLower(r.Title)+"-late", r.Title+" has fallen behind"
+		item := j.Job + ": nothing is known to be complete"
 		if r.AgeNs != nil {
 			item = fmt.Sprintf("%s: complete up to %s ago", j.Job, time.Duration(r.GetAgeNs()).Round(time.Second))
 		}
 		if r.Failed > 0 {
-			title, item = r.Title+" is incomplete", fmt.Sprintf("%s; %d failed", item, r.Failed)
+			kind, title = strings.ToLower(r.Title)+"-incomplete", r.Title+" is incomplete"
+			item = fmt.Sprintf("%s; %d failed", item, r.Failed)
 		} else if !j.Late {
 			continue
 		}
@@ -26,7 +29,7 @@ func jobProblems(f *Facts) (all []*ompb.Problem) {
 		if r.Error != "" {
 			item += "; " + r.Error
 		}
-		all = append(all, warning(title, "What has not been copied would be lost with this store.",
+		all = append(all, warning(kind, title, "What has not been copied would be lost with this store.",
 			"Remove the cause that is named above, and make sure that a gateway runs. The work then goes on by itself.",
 			[]string{item}))
 	}

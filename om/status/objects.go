@@ -18,12 +18,13 @@ func missingObjects(f *Facts) *ompb.Problem {
 	if f.MoreMissing {
 		title = fmt.Sprintf("More than %d objects cannot be read", len(f.Missing))
 	}
-	advice := "Start the datanodes that are down. If their disks are lost, restore the objects from a copy or delete " +
-		"them; \"ozone admin container report\" lists all of them."
+	advice := f.bringBack() + " If the disks are lost, restore the objects from a copy or delete them; " +
+		`"ozone admin container report" lists all of them.`
 	if f.Backup.GetLacking() {
 		advice += " If the restore has met damaged files, put good copies of them into the backup (docs/backup.md)."
 	}
-	return problem(ompb.Problem_ERROR, title, "No reachable datanode has all of their data.", advice, f.Missing)
+	return problem("objects-unreadable", ompb.Problem_ERROR, title,
+		"No reachable "+f.holder()+" has all of their data.", advice, f.Missing)
 }
 
 func lostContainers(f *Facts) *ompb.Problem {
@@ -31,18 +32,19 @@ func lostContainers(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 || len(f.Missing) > 0 {
 		return nil
 	}
-	return problem(ompb.Problem_ERROR, plural(int(n), "container")+" without a good copy",
+	return ofContainers("containers-lost", ompb.Problem_ERROR, n, "container", "without a good copy",
 		"The objects in them may be unreadable.",
-		"Start the datanodes that are down; \"ozone admin container report\" shows which containers are affected. "+
-			"If their disks are lost and no object is listed, only past versions need them: "+
-			"\"ozone sh bucket purge-history\" drops those.", nil)
+		f.bringBack()+" \"ozone admin container report\" shows which containers are affected. "+
+			"If the disks are lost and no object is listed, only past versions need them: "+
+			"\"ozone sh bucket purge-history\" drops those.")
 }
 
 func contradictedBlocks(f *Facts) *ompb.Problem {
 	if len(f.Contradictions) == 0 {
 		return nil
 	}
-	return problem(ompb.Problem_ERROR, "The metadata contradicts itself about "+plural(len(f.Contradictions), "block"),
+	return problem("metadata-contradiction", ompb.Problem_ERROR,
+		"The metadata contradicts itself about "+plural(len(f.Contradictions), "block"),
 		"om's records disagree about whether objects use these blocks, so the blocks are kept and can still be read. "+
 			"The cause is a bug or damaged metadata.",
 		`Keep the present backups of the metadata, run "ozone admin check", and report this as a bug, with the lines `+
@@ -50,7 +52,7 @@ func contradictedBlocks(f *Facts) *ompb.Problem {
 }
 
 func massChanges(f *Facts) *ompb.Problem {
-	return warning("Much of a bucket was deleted or overwritten",
+	return warning("mass-change", "Much of a bucket was deleted or overwritten",
 		"This may be an accident or an attack. The old objects are kept only for the undo window.",
 		`If it was not intended, run "ozone undo BUCKET", and disable the user's keys if they were stolen. `+
 			"Otherwise do nothing: this warning ends after an hour.", f.MassChanges)
@@ -58,36 +60,34 @@ func massChanges(f *Facts) *ompb.Problem {
 
 func writable(f *Facts) *ompb.Problem {
 	usable, full := 0, 0
-	for _, n := range f.Datanodes {
-		switch {
-		case n.Health != fleet.Healthy || f.OutOf[n.ID] || fleet.AllFailed(n.Disks):
-		case n.Remaining >= max(fleet.LeastRoom(n.Capacity, f.MinFree), 1):
+	for _, n := range f.Working() {
+		if n.Remaining >= max(fleet.LeastRoom(n.Capacity, f.MinFree), 1) {
 			usable++
-		default:
+		} else {
 			full++
 		}
 	}
-	gets, accept := english.Plural(f.Replicas, "copy", "copies"), plural(usable, "datanode")
+	gets, accept := english.Plural(f.Replicas, "copy", "copies"), plural(usable, f.holder())
+	action := f.choose("Start datanodes, or add new ones.", "Mount or replace lost disks, or add new ones.")
 	switch {
 	case usable >= f.Replicas:
 		return nil
 	case usable >= f.Least && full == 0:
-		return problem(ompb.Problem_WARNING, "New objects get too few copies",
+		return problem("writes-degraded", ompb.Problem_WARNING, "New objects get too few copies",
 			fmt.Sprintf("Each object should get %s, but only %s can accept data.", gets, accept),
-			"Start datanodes, or add new ones. The missing copies are made then.", nil)
+			action+" The missing copies are made then.", nil)
 	case usable+full >= f.Replicas && f.Freeing:
-		return problem(ompb.Problem_WARNING, "Writes wait for space",
+		return problem("writes-wait-for-space", ompb.Problem_WARNING, "Writes wait for space",
 			"The disks are full, and the space of deleted objects is being freed.", "Wait some seconds.", nil)
+	case usable+full >= f.Replicas:
+		return problem("store-full", ompb.Problem_ERROR, "New objects cannot be stored",
+			"The store is full. Objects can still be read.", f.makeRoom(), nil)
 	}
 	if accept = "only " + accept; usable == 0 {
-		accept = "no datanode"
+		accept = "no " + f.holder()
 	}
-	action := "Start datanodes, add new ones, or free space."
-	if usable+full >= f.Replicas {
-		action += " Objects can still be read."
-	}
-	return problem(ompb.Problem_ERROR, "New objects cannot be stored",
-		fmt.Sprintf("The cluster is in safe mode: each object should get %s, but %s can accept data.", gets, accept),
+	return problem("safe-mode", ompb.Problem_ERROR, "New objects cannot be stored",
+		fmt.Sprintf("The store is in safe mode: each object should get %s, but %s can accept data.", gets, accept),
 		action, nil)
 }
 
@@ -96,28 +96,30 @@ func underReplicated(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	title := plural(int(n), "container") + " with too few copies"
+	lack := "with too few copies"
 	if f.Encoding.GetDegraded().GetContainers() > 0 {
-		title += " or shards"
+		lack += " or shards"
 	}
-	return problem(ompb.Problem_WARNING, title,
+	return ofContainers("under-replicated", ompb.Problem_WARNING, n, "container", lack,
 		"All objects can be read, but the loss of another disk may make some unreadable.",
-		"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes.", nil)
+		f.choose(
+			"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes.",
+			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one."))
 }
 
 // unconfirmedRedundancy keeps the status from calling a store fine while it is not known that all copies exist.
 func unconfirmedRedundancy(f *Facts) *ompb.Problem {
-	const action = "Wait until this warning ends before you take a disk or a datanode away. " +
+	action := "Wait until this warning ends before you take a " + f.holder() + " away. " +
 		"Missing copies are made without a command."
 	switch {
 	case f.Objects == 0 && f.Past == 0:
 	case !f.Judged:
-		return problem(ompb.Problem_WARNING, "The copies have not been counted yet",
+		return problem("copies-not-counted", ompb.Problem_WARNING, "The copies have not been counted yet",
 			"A disk has not reported what it holds since the start, or was replaced. Objects may have too few copies.",
 			action, nil)
 	case f.Doubtful > 0:
-		return problem(ompb.Problem_WARNING, plural(int(f.Doubtful), "container")+" may have too few copies",
-			"A disk was slow, failed or was lost while objects were written to it.", action, nil)
+		return ofContainers("copies-in-doubt", ompb.Problem_WARNING, f.Doubtful, "container", "may have too few copies",
+			"A disk was slow, failed or was lost while objects were written to it.", action)
 	}
 	return nil
 }
@@ -127,11 +129,11 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	return problem(ompb.Problem_WARNING, plural(int(n), "encoded container")+" without a spare disk",
+	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "encoded container", "without a spare disk",
 		"Each shard needs a disk of its own. Shards that are lost or have to move wait for one with free space.",
-		"Start the datanode or replace the disk that is gone, or add one. "+
-			"To go on with fewer, choose a smaller scheme; auto does so after \"ozone admin datanode decommission\".",
-		nil)
+		f.choose("Start the datanode", "Mount")+" or replace the disk that is gone, or add one. "+
+			"To go on with fewer, choose a smaller scheme; auto does so after "+
+			f.choose(`"ozone admin datanode decommission".`, `"ozone admin disk remove".`))
 }
 
 func exposedShards(f *Facts) *ompb.Problem {
@@ -139,9 +141,10 @@ func exposedShards(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	return problem(ompb.Problem_WARNING, plural(int(n), "encoded container")+" with too many shards in one place",
+	return ofContainers("shards-concentrated", ompb.Problem_WARNING, n, "encoded container",
+		"with too many shards in one place",
 		"One machine or rack has more shards than may be lost. While it is down, objects cannot be read.",
-		"Add machines or racks, and the shards move by themselves. Or choose the scheme auto, which avoids this.", nil)
+		"Add machines or racks, and the shards move by themselves. Or choose the scheme auto, which avoids this.")
 }
 
 func blockedConversions(f *Facts) *ompb.Problem {
@@ -149,7 +152,8 @@ func blockedConversions(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	return problem(ompb.Problem_WARNING, plural(int(n), "container")+" cannot be converted",
+	return ofContainers("conversion-blocked", ompb.Problem_WARNING, n, "container", "cannot be converted",
 		"Their objects can be read. But they do not have the scheme of their buckets yet.",
-		"Each shard needs a disk with free space. Start or add datanodes, free space, or choose a smaller scheme.", nil)
+		"Each shard needs a disk with free space. "+f.choose("Start or add datanodes", "Add a disk")+
+			", free space, or choose a smaller scheme.")
 }

@@ -36,7 +36,7 @@ func unreachableOMs(f *Facts) *ompb.Problem {
 	if f.members() == 1 {
 		meaning = "Only one om has the metadata. The cluster stops if it fails."
 	}
-	return warning(plural(len(down), "om")+" down", meaning,
+	return warning("oms-down", plural(len(down), "om")+" down", meaning,
 		"Start every om again. One with an empty directory copies the metadata from the others.", down)
 }
 
@@ -47,7 +47,7 @@ func foreignOMs(f *Facts) *ompb.Problem {
 			found = append(found, m.ID+": "+m.Foreign)
 		}
 	}
-	return warning(plural(len(found), "om")+" of another cluster",
+	return warning("foreign-oms", plural(len(found), "om")+" of another cluster",
 		fmt.Sprintf("They answer at addresses of this cluster, but are ignored. "+
 			"The cluster stops if fewer than %d of its %d oms run.", f.members()/2+1, f.members()),
 		"Correct the addresses if these oms belong to another store. "+
@@ -65,7 +65,7 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 			unknown = append(unknown, m.ID+" does not answer: ozone admin om decommission -nodeid "+m.ID)
 		}
 	}
-	return warning(plural(len(unknown), "om")+" not in the settings",
+	return warning("oms-not-configured", plural(len(unknown), "om")+" not in the settings",
 		fmt.Sprintf("Every member of the group counts, so %d of %d oms must run.", f.members()/2+1, f.members()),
 		"Remove oms that no longer exist, with the command above. Add the others to ozone.om.nodes on every server.",
 		unknown)
@@ -93,7 +93,7 @@ func metadataCopies(f *Facts) *ompb.Problem {
 	if have >= want {
 		return nil
 	}
-	return warning("The metadata has too few copies", fmt.Sprintf(
+	return warning("too-few-metadata-backups", "The metadata has too few copies", fmt.Sprintf(
 		"%s should keep a current copy, in case every om is lost. Only %d do.", plural(want, "datanode"), have),
 		"Free space on the datanodes, or see their logs. Until then, make backups: ozone admin om backup DIRECTORY.",
 		lacking)
@@ -109,7 +109,7 @@ func differingOMs(f *Facts) *ompb.Problem {
 	if len(differing) == 0 {
 		return nil
 	}
-	return problem(ompb.Problem_ERROR, "The oms have different metadata",
+	return problem("oms-differ", ompb.Problem_ERROR, "The oms have different metadata",
 		"They have applied the same changes, but their rows differ from the leader's. Some answers may be wrong.",
 		"Start all oms. One that differs from a majority ends, and gets the metadata of the others at its next start.",
 		differing)
@@ -122,7 +122,7 @@ func replacedMetadata(f *Facts) *ompb.Problem {
 			aside = append(aside, m.ID+": "+dir)
 		}
 	}
-	return warning("Metadata was replaced",
+	return warning("metadata-replaced", "Metadata was replaced",
 		"An om could not use its metadata, moved it aside and got that of the others.",
 		"Read the reason, and check the disk if there was damage. Then delete these directories.", aside)
 }
@@ -134,7 +134,7 @@ func recovered(f *Facts) *ompb.Problem {
 	if f.Recovered.IsZero() || f.Now.Sub(f.Recovered) > recoveryNotice {
 		return nil
 	}
-	return problem(ompb.Problem_WARNING, "The metadata was restored or recovered",
+	return problem("metadata-recovered", ompb.Problem_WARNING, "The metadata was restored or recovered",
 		"This was "+f.relative(f.Recovered)+
 			". Objects that were written after the copy was made are not listed.",
 		"Repeat recent uploads if some are missing. This message disappears after a day.", nil)

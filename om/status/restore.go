@@ -15,13 +15,13 @@ func restoring(f *Facts) *ompb.Problem {
 	case !b.GetRestoring():
 		return nil
 	case b.Trouble != "":
-		return problem(ompb.Problem_ERROR, "The backup cannot be read",
+		return problem("backup-unreadable", ompb.Problem_ERROR, "The backup cannot be read",
 			"The store is being restored, and objects that are not on its disks yet cannot be read.",
 			"Remove the cause. The restore then goes on by itself.", []string{b.Trouble})
 	case b.Trial && b.Restore.GetPaused():
 		return nil // see paused
 	default:
-		return problem(ompb.Problem_WARNING, "The store is being restored",
+		return problem("restoring", ompb.Problem_WARNING, "The store is being restored",
 			fmt.Sprintf("%s of %s are on the disks. The rest is read from the backup when it is needed.",
 				humanize.IBytes(all-min(all, b.BytesLeft)), humanize.IBytes(all)),
 			`Keep the backup reachable. "ozone backup wait" shows the progress.`, nil)
@@ -38,7 +38,7 @@ func paused(f *Facts) *ompb.Problem {
 	if f.Backup.Trial && f.Backup.Restoring {
 		detail += " Objects are read from the backup, and are not copied to the disks."
 	}
-	return problem(ompb.Problem_WARNING, "This is a trial restore", detail,
+	return problem("trial-restore", ompb.Problem_WARNING, "This is a trial restore", detail,
 		"Delete this store when you are done. To keep it instead, check its lifecycle rules, and make sure that the "+
 			"original is stopped. Replicas of its buckets may have newer objects, which it would replace: copy those "+
 			`back first. Then run "ozone backup resume".`, nil)

@@ -43,8 +43,7 @@ func space(f *Facts) *ompb.Problem {
 	if f.Past > 0 {
 		meaning += fmt.Sprintf(" The history keeps %s of deleted and overwritten objects.", humanize.IBytes(f.Past))
 	}
-	return problem(ompb.Problem_WARNING, "Space is running out", meaning, "Add datanodes or disks, or delete objects.",
-		nil)
+	return problem("low-space", ompb.Problem_WARNING, "Space is running out", meaning, f.makeRoom(), nil)
 }
 
 func fullDisks(f *Facts) *ompb.Problem {
@@ -56,7 +55,7 @@ func fullDisks(f *Facts) *ompb.Problem {
 			}
 		}
 	}
-	return warning(plural(len(full), "disk")+" without room for new data",
+	return warning("disks-without-room", plural(len(full), "disk")+" without room for new data",
 		"What is stored there can be read, but copies of other containers cannot be made there.",
 		"Remove the reason. If it is missing inodes, delete small files that do not belong to the store.", full)
 }
@@ -69,21 +68,23 @@ func omDisk(f *Facts) *ompb.Problem {
 		}
 	}
 	if !f.OMFull {
-		return warning(plural(len(full), "om")+" with a full disk",
+		return warning("follower-disk-full", plural(len(full), "om")+" with a full disk",
 			"It leaves leadership to the others, and ends when it cannot write.",
 			"Free space on this disk.", full)
 	}
-	return problem(ompb.Problem_ERROR, "The disk with the metadata is full",
+	return problem("metadata-disk-full", ompb.Problem_ERROR, "The disk with the metadata is full",
 		"Om refuses everything that needs more space, including deletions that it would have to keep for an undo.",
-		`Free space on this disk, or make it larger. If an attack has filled it, "ozone undo" still works. Deleting `+
-			"objects is no quick way out: it takes more space here before it frees any.", full)
+		f.choose("Free space on this disk, or make it larger.",
+			"Free space on this disk, or restart the server with --metadata-dir and a folder on a disk that has room.")+
+			` If an attack has filled it, "ozone undo" still works. `+
+			"Deleting objects is no quick way out: it takes more space here before it frees any.", full)
 }
 
 func undoWindow(f *Facts) *ompb.Problem {
 	if f.UndoShortage == "" {
 		return nil
 	}
-	return problem(ompb.Problem_WARNING, "The undo window has shrunk", "Space is short on "+
+	return problem("undo-window-shrunk", ompb.Problem_WARNING, "The undo window has shrunk", "Space is short on "+
 		f.UndoShortage+", so deleted and overwritten objects were dropped early. Snapshots are kept.",
 		"Add space, delete snapshots, or shorten the undo window of buckets that change much.", nil)
 }
@@ -92,14 +93,14 @@ func heldHistory(f *Facts) *ompb.Problem {
 	if len(f.UndoHeld) == 0 || f.Freeing {
 		return nil
 	}
-	return warning("Deleted and overwritten objects take space that is short",
+	return warning("history-held", "Deleted and overwritten objects take space that is short",
 		"Those that were older than a day are kept for a day, even if writes fail.",
 		`If the changes were an accident or an attack, run "ozone undo BUCKET". Otherwise `+
 			`"ozone sh bucket purge-history `+f.UndoHeld[0]+`" frees the most space at once.`, f.UndoHeld)
 }
 
 func lateTasks(f *Facts) *ompb.Problem {
-	return warning("Background work has fallen behind", "Until it is done, space may not be freed.",
-		"The log of the leading om says if a task fails. Otherwise give om a faster disk, or start the datanodes "+
-			"that are down.", f.LateTasks)
+	return warning("tasks-late", "Background work has fallen behind", "Until it is done, space may not be freed.",
+		"The log of the leading om says if a task fails. Otherwise give om a faster disk. "+f.bringBack(),
+		f.LateTasks)
 }

@@ -4,7 +4,6 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -72,9 +71,6 @@ type OM struct {
 	Foreign                       string   // the other cluster that the om at its address belongs to
 }
 
-// maxItems is the largest number of things that a problem names.
-const maxItems = 20
-
 // Assess returns the status of a cluster, with the worst problems first.
 func Assess(f *Facts) *ompb.ClusterStatus {
 	s := &ompb.ClusterStatus{
@@ -125,21 +121,6 @@ func symptom(c check) check {
 		}
 		return c(f)
 	}
-}
-
-func problem(severity ompb.Problem_Severity, title, meaning, action string, items []string) *ompb.Problem {
-	if len(items) > maxItems {
-		items = append(items[:maxItems:maxItems], fmt.Sprintf("and %d more", len(items)-maxItems))
-	}
-	return &ompb.Problem{Severity: severity, Title: title, Meaning: meaning, Action: action, Items: items}
-}
-
-// warning returns a problem with some items, nil if there are none.
-func warning(title, meaning, action string, items []string) *ompb.Problem {
-	if len(items) == 0 {
-		return nil
-	}
-	return problem(ompb.Problem_WARNING, title, meaning, action, items)
 }
 
 func plural(n int, noun string) string { return english.Plural(n, noun, "") }

@@ -110,14 +110,14 @@ func TestAssess(t *testing.T) {
 		"lost secrets":           {func(f *Facts) { f.Unreadable = []string{"alice"} }, "1 access key without a usable secret", "alice", false},
 		"open to other machines": {func(f *Facts) { f.OpenTo = "0.0.0.0:9862" }, "Anyone can use this store", "om at 0.0.0.0:9862", false},
 		"expiring certificate": {func(f *Facts) {
-			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}}}
+			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}}}
 		}, "TLS certificates expire soon", "s3g1", false},
 		"open gateway and om": {func(f *Facts) {
-			f.OpenTo, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
+			f.OpenTo, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "open-mode", Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
 		}, "Anyone can use this store", "om at 0.0.0.0:9862\ns3g at 0.0.0.0:9878", false},
 		"lost disk": {func(f *Facts) {
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
-			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
+			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
 		}, "1 disk lost", "/disk2", false},
 		"room for two copies": {func(f *Facts) { f.OutOf["1"], f.OutOf["2"] = true, true }, "New objects get too few copies", "", false},
 		"nowhere to write": {func(f *Facts) {
@@ -146,14 +146,32 @@ func TestAssess(t *testing.T) {
 			if isError := p.Severity == ompb.Problem_ERROR; isError != c.error {
 				t.Errorf("severity %v", p.Severity)
 			}
+			if p.Kind == "" || p.Count < uint64(len(p.Items)) {
+				t.Errorf("a program cannot use %v", p)
+			}
 		})
+	}
+}
+
+// The owner of a full server is not sent to look for lost disks, or for datanodes.
+func TestFullStoreSaysThatItIsFull(t *testing.T) {
+	f := healthy()
+	f.DisksNamed = true
+	for i := range f.Datanodes {
+		f.Datanodes[i].Remaining = 1 << 20
+	}
+	p := Assess(f).Problems[0]
+	if p.Kind != "store-full" || p.Action != "Add disks, or delete objects." {
+		t.Error(p)
 	}
 }
 
 // A server replaces its last report, and old reports are forgotten.
 func TestReports(t *testing.T) {
 	var r Reports
-	expiring := func(item string) *ompb.Problem { return &ompb.Problem{Title: "Certificates", Items: []string{item}} }
+	expiring := func(item string) *ompb.Problem {
+		return &ompb.Problem{Kind: "certificates", Title: "Certificates", Items: []string{item}}
+	}
 	r.Set(now, &ompb.ReportProblems{Source: "a", Problems: []*ompb.Problem{expiring("old")}})
 	r.Set(now, &ompb.ReportProblems{Source: "a", Problems: []*ompb.Problem{expiring("x"), {Title: "Other"}}})
 	r.Set(now.Add(time.Minute), &ompb.ReportProblems{Source: "b", Problems: []*ompb.Problem{expiring("x"), expiring("y")}})

@@ -11669,7 +11669,9 @@ func (x *NodeList) GetNodes() []*NodeInfo {
 
 // GetStatus returns the problems of the cluster.
 type GetStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The room is computed for a bucket with this redundancy. Without it, the default of the cluster applies.
+	RoomFor       *ReplicationConfig `protobuf:"bytes,1,opt,name=room_for,json=roomFor,proto3" json:"room_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11704,31 +11706,38 @@ func (*GetStatus) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
+func (x *GetStatus) GetRoomFor() *ReplicationConfig {
+	if x != nil {
+		return x.RoomFor
+	}
+	return nil
+}
+
 type ClusterStatus struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Problems          []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`                           // the worst first; none: everything is fine
-	Objects           uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                            // all versions
-	ObjectBytes       uint64                 `protobuf:"varint,3,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"` // their sizes, without replicas
-	UsedBytes         uint64                 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`       // of the datanodes' disks, with replicas
-	FreeBytes         uint64                 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	CapacityBytes     uint64                 `protobuf:"varint,6,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
-	FullNs            int64                  `protobuf:"varint,7,opt,name=full_ns,json=fullNs,proto3" json:"full_ns,omitempty"` // when the disks will be full at the present rate; 0: unknown or far away
-	Oms               uint32                 `protobuf:"varint,8,opt,name=oms,proto3" json:"oms,omitempty"`
-	Datanodes         uint32                 `protobuf:"varint,9,opt,name=datanodes,proto3" json:"datanodes,omitempty"`
-	TimeNs            int64                  `protobuf:"varint,10,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
-	History           []*SpaceSample         `protobuf:"bytes,11,rep,name=history,proto3" json:"history,omitempty"`                       // of at most a week, the oldest first
-	Copies            uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`                        // copies and repairs of containers in progress
-	CopyBytes         uint64                 `protobuf:"varint,13,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"` // estimated bytes of these
-	Encoding          *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Jobs              []*JobStatus           `protobuf:"bytes,201,rep,name=jobs,proto3" json:"jobs,omitempty"`
-	PastBytes         uint64                 `protobuf:"varint,420,opt,name=past_bytes,json=pastBytes,proto3" json:"past_bytes,omitempty"`                             // sizes of the past versions of all buckets, without replicas
-	CheckPassedNs     int64                  `protobuf:"varint,700,opt,name=check_passed_ns,json=checkPassedNs,proto3" json:"check_passed_ns,omitempty"`               // as in CheckRecord
-	DataCheckPassedNs int64                  `protobuf:"varint,701,opt,name=data_check_passed_ns,json=dataCheckPassedNs,proto3" json:"data_check_passed_ns,omitempty"` // likewise
-	// Only a store on several disks of one machine has the next two.
-	Disks         []*StoreDisk `protobuf:"bytes,450,rep,name=disks,proto3" json:"disks,omitempty"`
-	RoomBytes     uint64       `protobuf:"varint,451,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"` // the size of the large objects that still fit
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Problems           []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`                           // the worst first; none: everything is fine
+	Objects            uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                            // all versions
+	ObjectBytes        uint64                 `protobuf:"varint,3,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"` // their sizes, without replicas
+	UsedBytes          uint64                 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`       // of the datanodes' disks, with replicas
+	FreeBytes          uint64                 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	CapacityBytes      uint64                 `protobuf:"varint,6,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
+	FullNs             int64                  `protobuf:"varint,7,opt,name=full_ns,json=fullNs,proto3" json:"full_ns,omitempty"` // when the disks will be full at the present rate; 0: unknown or far away
+	Oms                uint32                 `protobuf:"varint,8,opt,name=oms,proto3" json:"oms,omitempty"`
+	Datanodes          uint32                 `protobuf:"varint,9,opt,name=datanodes,proto3" json:"datanodes,omitempty"`
+	TimeNs             int64                  `protobuf:"varint,10,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
+	History            []*SpaceSample         `protobuf:"bytes,11,rep,name=history,proto3" json:"history,omitempty"`                       // of at most a week, the oldest first
+	Copies             uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`                        // copies and repairs of containers in progress
+	CopyBytes          uint64                 `protobuf:"varint,13,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"` // estimated bytes of these
+	Encoding           *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Jobs               []*JobStatus           `protobuf:"bytes,201,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	PastBytes          uint64                 `protobuf:"varint,420,opt,name=past_bytes,json=pastBytes,proto3" json:"past_bytes,omitempty"`                                // sizes of the past versions of all buckets, without replicas
+	CheckPassedNs      int64                  `protobuf:"varint,700,opt,name=check_passed_ns,json=checkPassedNs,proto3" json:"check_passed_ns,omitempty"`                  // as in CheckRecord
+	DataCheckPassedNs  int64                  `protobuf:"varint,701,opt,name=data_check_passed_ns,json=dataCheckPassedNs,proto3" json:"data_check_passed_ns,omitempty"`    // likewise
+	Disks              []*StoreDisk           `protobuf:"bytes,450,rep,name=disks,proto3" json:"disks,omitempty"`                                                          // only in a store on several disks of one machine
+	RoomBytes          uint64                 `protobuf:"varint,451,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"`                                // the size of the large objects that still fit
+	RoomWhenEmptyBytes uint64                 `protobuf:"varint,452,opt,name=room_when_empty_bytes,json=roomWhenEmptyBytes,proto3" json:"room_when_empty_bytes,omitempty"` // the same if the disks were empty
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ClusterStatus) Reset() {
@@ -11897,6 +11906,13 @@ func (x *ClusterStatus) GetDisks() []*StoreDisk {
 func (x *ClusterStatus) GetRoomBytes() uint64 {
 	if x != nil {
 		return x.RoomBytes
+	}
+	return 0
+}
+
+func (x *ClusterStatus) GetRoomWhenEmptyBytes() uint64 {
+	if x != nil {
+		return x.RoomWhenEmptyBytes
 	}
 	return 0
 }
@@ -12122,6 +12138,8 @@ type Problem struct {
 	Meaning       string                 `protobuf:"bytes,3,opt,name=meaning,proto3" json:"meaning,omitempty"`
 	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"` // what to do
 	Items         []string               `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`   // what is affected
+	Kind          string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"`     // such as "datanodes-down"; unlike the sentences, it is the same in every release
+	Count         uint64                 `protobuf:"varint,7,opt,name=count,proto3" json:"count,omitempty"`  // how many things are affected, which may be more than the items name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12189,6 +12207,20 @@ func (x *Problem) GetItems() []string {
 		return x.Items
 	}
 	return nil
+}
+
+func (x *Problem) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Problem) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
 }
 
 // ReportProblems reports problems that another server has found and om cannot see, such as a TLS
@@ -21172,8 +21204,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tremaining\x18\x06 \x01(\x04R\tremaining\"\v\n" +
 	"\tListNodes\"4\n" +
 	"\bNodeList\x12(\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"\v\n" +
-	"\tGetStatus\"\xd2\x05\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"C\n" +
+	"\tGetStatus\x126\n" +
+	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\"\x86\x06\n" +
 	"\rClusterStatus\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12!\n" +
@@ -21200,7 +21233,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x14data_check_passed_ns\x18\xbd\x05 \x01(\x03R\x11dataCheckPassedNs\x12*\n" +
 	"\x05disks\x18\xc2\x03 \x03(\v2\x13.ozone.om.StoreDiskR\x05disks\x12\x1e\n" +
 	"\n" +
-	"room_bytes\x18\xc3\x03 \x01(\x04R\troomBytes\"\xdc\x01\n" +
+	"room_bytes\x18\xc3\x03 \x01(\x04R\troomBytes\x122\n" +
+	"\x15room_when_empty_bytes\x18\xc4\x03 \x01(\x04R\x12roomWhenEmptyBytes\"\xdc\x01\n" +
 	"\tStoreDisk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -21219,13 +21253,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vSpaceSample\x12\x17\n" +
 	"\atime_ns\x18\x01 \x01(\x03R\x06timeNs\x12\x1d\n" +
 	"\n" +
-	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\"\xcd\x01\n" +
+	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\"\xf7\x01\n" +
 	"\aProblem\x126\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1a.ozone.om.Problem.SeverityR\bseverity\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x18\n" +
 	"\ameaning\x18\x03 \x01(\tR\ameaning\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05items\x18\x05 \x03(\tR\x05items\",\n" +
+	"\x05items\x18\x05 \x03(\tR\x05items\x12\x12\n" +
+	"\x04kind\x18\x06 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05count\x18\a \x01(\x04R\x05count\",\n" +
 	"\bSeverity\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aWARNING\x10\x01\x12\t\n" +
@@ -22520,109 +22556,110 @@ var file_ompb_om_proto_depIdxs = []int32{
 	248, // 311: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
 	104, // 312: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
 	103, // 313: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	112, // 314: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 315: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 316: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	252, // 317: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 318: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 319: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 320: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 321: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 322: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	253, // 323: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	3,   // 324: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 325: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	249, // 326: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	251, // 327: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	248, // 328: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	249, // 329: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	141, // 330: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	250, // 331: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	142, // 332: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	147, // 333: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 334: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	155, // 335: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	154, // 336: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	154, // 337: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	160, // 338: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 339: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 340: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	161, // 341: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	188, // 342: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 343: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	168, // 344: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	169, // 345: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 346: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	165, // 347: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	165, // 348: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	173, // 349: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	172, // 350: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	172, // 351: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	172, // 352: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	172, // 353: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	172, // 354: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	174, // 355: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 356: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	240, // 357: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	174, // 358: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 359: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 360: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	240, // 361: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 362: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 363: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 364: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 365: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 366: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 367: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 368: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 369: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 370: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 371: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 372: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 373: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 374: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 375: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 376: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 377: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 378: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 379: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 380: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 381: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 382: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	213, // 383: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	243, // 384: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	198, // 385: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	199, // 386: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 387: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	165, // 388: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	165, // 389: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	227, // 390: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	228, // 391: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	198, // 392: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 393: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 394: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	229, // 395: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 396: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	230, // 397: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 398: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 399: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 400: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	254, // 401: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 402: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 403: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 404: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	240, // 405: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	198, // 406: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	203, // 407: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	203, // 408: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	255, // 409: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	255, // 410: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 411: ozone.om.operation:type_name -> ozone.om.Operation
-	412, // [412:412] is the sub-list for method output_type
-	412, // [412:412] is the sub-list for method input_type
-	411, // [411:412] is the sub-list for extension type_name
-	409, // [409:411] is the sub-list for extension extendee
-	0,   // [0:409] is the sub-list for field type_name
+	30,  // 314: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	112, // 315: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 316: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 317: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	252, // 318: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 319: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 320: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 321: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 322: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 323: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	253, // 324: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	3,   // 325: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 326: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	249, // 327: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	251, // 328: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	248, // 329: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	249, // 330: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	141, // 331: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	250, // 332: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	142, // 333: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	147, // 334: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 335: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	155, // 336: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	154, // 337: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	154, // 338: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	160, // 339: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 340: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 341: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	161, // 342: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	188, // 343: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 344: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	168, // 345: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	169, // 346: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 347: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	165, // 348: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	165, // 349: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	173, // 350: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	172, // 351: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	172, // 352: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	172, // 353: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	172, // 354: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	172, // 355: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	174, // 356: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 357: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	240, // 358: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	174, // 359: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 360: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 361: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	240, // 362: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 363: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 364: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 365: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 366: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 367: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 368: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 369: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 370: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 371: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 372: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 373: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 374: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 375: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 376: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 377: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 378: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 379: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 380: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 381: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 382: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 383: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	213, // 384: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	243, // 385: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	198, // 386: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	199, // 387: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 388: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	165, // 389: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	165, // 390: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	227, // 391: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	228, // 392: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	198, // 393: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 394: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 395: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	229, // 396: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 397: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	230, // 398: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 399: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 400: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 401: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	254, // 402: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 403: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 404: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 405: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	240, // 406: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	198, // 407: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	203, // 408: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	203, // 409: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	255, // 410: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	255, // 411: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 412: ozone.om.operation:type_name -> ozone.om.Operation
+	413, // [413:413] is the sub-list for method output_type
+	413, // [413:413] is the sub-list for method input_type
+	412, // [412:413] is the sub-list for extension type_name
+	410, // [410:412] is the sub-list for extension extendee
+	0,   // [0:410] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }

@@ -82,18 +82,12 @@ func (inMemory) Ready() error { return nil }
 
 func (inMemory) Close() error { return nil }
 
-// capacity returns the space for objects in b: that of the datanodes, divided by the number of
-// replicas, or the quota of the bucket if it is lower.
+// capacity returns the space for objects in b: the room that om computes, or the quota of the bucket if it is lower.
 func (s *Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, err error) {
-	status, err := s.Status(ctx)
+	free, total, err := s.Room(ctx, b)
 	if err != nil {
 		return c, err
 	}
-	replicas := uint64(1)
-	if b.Replication == "THREE" {
-		replicas = 3
-	}
-	total, free := status.CapacityBytes/replicas, status.FreeBytes/replicas
 	used := total - min(free, total)
 	if quota := b.Usage.QuotaBytes; quota > 0 && quota < total {
 		total, used = quota, b.Usage.Bytes

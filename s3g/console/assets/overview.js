@@ -49,7 +49,7 @@ function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {
   const members = (s.Disks ?? []).filter(d => d.State !== 'unused'), working = members.filter(d => d.State !== 'lost').length;
   const running = nodes.filter(n => n.Health === 'HEALTHY').length + oms.filter(o => !o.Trouble.includes('not answer')).length, all = nodes.length + oms.length;
   return h('div', { class: 'tiles' },
-    tile('Space', size(s.Disks ? s.RoomBytes : s.FreeBytes), s.Disks ? 'free for objects' : 'free',
+    tile('Space', size(s.RoomBytes), 'free for objects',
       h('meter', { min: 0, max: most, value: s.UsedBytes, high: 0.9 * most, 'aria-label': 'Space that this store uses' }),
       h('small', {}, `This store uses ${size(s.UsedBytes)} of ${size(most)}.`),
       full.getFullYear() > 2000 && h('small', {}, 'At the current rate, it is full on ', time(full), '.')),
