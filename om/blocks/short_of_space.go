@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -59,7 +60,29 @@ func isWithin(last *time.Time, d time.Duration) bool { return last != nil && tim
 // just freed a considerable amount.
 func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
 	givingWay func() bool) (*ompb.BlockLeases, error) {
-	return m.awaitSpace(ctx, givingWay, func() (*ompb.BlockLeases, error) { return m.Allocate(ctx, req) })
+	return m.awaitSpace(ctx, givingWay, func() (*ompb.BlockLeases, error) {
+		m.awaitAllReports(ctx, m.wouldNarrowStripes)
+		return m.Allocate(ctx, req)
+	})
+}
+
+// awaitAllReports holds the first writers after a full store for a moment, while narrow returns true. The datanodes
+// report freed space one after the other. Stripes on the first few of them would need up to twice the space, and a full
+// store has no room to convert such stripes later.
+func (m *Manager) awaitAllReports(ctx context.Context, narrow func() bool) {
+	for began := time.Now(); m.fullSince.Load() != nil && narrow() && time.Since(began) < spaceNoticed; {
+		if !ticks.Sleep(ctx, 100*time.Millisecond) {
+			return
+		}
+	}
+}
+
+// wouldNarrowStripes reports whether the datanodes with room are enough for a write, but only with fewer data shards
+// than the default scheme has.
+func (m *Manager) wouldNarrowStripes() bool {
+	scheme := m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
+	roomy := m.view.Usable(nil, m.cfg.MinFree)
+	return roomy > scheme.Parity && roomy < min(scheme.Shards(), m.view.Usable(nil, 0))
 }
 
 func (m *Manager) awaitSpace(ctx context.Context, givingWay func() bool,

@@ -55,3 +55,25 @@ func TestTinyDeletionsDoNotHideAFullStore(t *testing.T) {
 		}
 	}
 }
+
+func TestWritersAfterAFullStoreWaitForAllDatanodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		wasFull          bool
+		lastReport, want time.Duration
+	}{
+		"a datanode reports late":  {true, 2 * time.Second, 2 * time.Second},
+		"a datanode stays full":    {true, time.Hour, spaceNoticed},
+		"only a datanode was full": {false, time.Hour, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, began := &Manager{}, time.Now()
+			if c.wasFull {
+				m.fullSince.Store(&began)
+			}
+			m.awaitAllReports(t.Context(), func() bool { return time.Since(began) < c.lastReport })
+			if waited := time.Since(began); waited != c.want {
+				t.Errorf("%s: waited %v, want %v", name, waited, c.want)
+			}
+		})
+	}
+}
