@@ -24,6 +24,7 @@ type Client struct {
 
 	chunks       *chunkPool
 	health       *health
+	spinUps      *spinUps
 	leases       leasePool
 	buckets      *lru.Cache[BucketRef, bucketEntry]
 	largeObjects *lru.Cache[largeObjectKey, *largeObject]
@@ -46,6 +47,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 	c := &Client{
 		om: om, nodes: nodes, cfg: cfg, names: newSequencer(),
 		chunks: newChunkPool(cfg), health: &health{avoidFor: cfg.AvoidFor},
+		spinUps: &spinUps{limit: cfg.SpinUp, start: time.Now(), disks: map[string]diskUse{}},
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		collecting: semaphore.NewWeighted(cfg.StripeMemory / 2), sending: semaphore.NewWeighted(cfg.StripeMemory / 2),
 		readCached: fdpass.ReadCached,

@@ -16,6 +16,7 @@ type Config struct {
 	Window         int           // chunks read ahead, of a body or of an object
 	WriteTimeout   time.Duration // a replica that makes no progress for this long has failed
 	StragglerAfter time.Duration // a replica that is this much later than enough others has failed, too
+	SpinUp         time.Duration // a write waits this long for a disk that was idle; 0: disks do not spin down
 	ReadTimeout    time.Duration // as WriteTimeout, for one read
 	HedgeAfter     time.Duration // a read that takes longer is also sent to the next replica
 	AvoidFor       time.Duration // how long a datanode that failed is avoided

@@ -64,7 +64,7 @@ func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough i
 		send(i)
 	}
 	begun := time.Now()
-	errs := c.awaitWrites(ctx, begun, len(nodes), enough, results, send)
+	errs := c.awaitWrites(ctx, begun, c.spinUps.begin(nodes), len(nodes), enough, results, send)
 	for i, n := range nodes {
 		switch {
 		case errs[i] == errNoResponse && ctx.Err() != nil:
@@ -79,6 +79,7 @@ func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough i
 			c.health.nodeWorks(n.GetId())
 		}
 	}
+	c.spinUps.answered(acked)
 	return acked, failed
 }
 
@@ -91,20 +92,21 @@ type writeResult struct {
 var errNoResponse = errors.New("no answer")
 
 // awaitWrites returns the errors of n writes, and errNoResponse for those that it has not waited for. It sends
-// a write again while its datanode answers ozerr.InProgress, as Attempt does.
-func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int, results <-chan writeResult,
-	send func(i int)) []error {
+// a write again while its datanode answers ozerr.InProgress, as Attempt does. During spinUp, no write is late.
+func (c *Client) awaitWrites(ctx context.Context, begun time.Time, spinUp time.Duration, n, enough int,
+	results <-chan writeResult, send func(i int)) []error {
 	errs := slices.Repeat([]error{errNoResponse}, n)
 	ended, done := ctx.Done(), 0
 	var patience <-chan time.Time
-	late := time.NewTimer(c.cfg.WriteTimeout + overtime)
+	late := time.NewTimer(max(c.cfg.WriteTimeout, spinUp) + overtime)
 	defer late.Stop()
 	for left := n; left > 0; {
 		select {
 		case r := <-results:
-			if errors.Is(r.err, ozerr.InProgress) && ctx.Err() == nil {
+			spinsUp := errors.Is(r.err, context.DeadlineExceeded) && time.Since(begun) < spinUp
+			if (spinsUp || errors.Is(r.err, ozerr.InProgress)) && ctx.Err() == nil {
 				send(r.i)
-				late.Reset(c.cfg.WriteTimeout + overtime)
+				late.Reset(max(c.cfg.WriteTimeout, spinUp-time.Since(begun)) + overtime)
 				continue
 			}
 			errs[r.i] = r.err
@@ -114,7 +116,7 @@ func (c *Client) awaitWrites(ctx context.Context, begun time.Time, n, enough int
 			}
 			if done++; done == enough && left > 0 {
 				took := time.Since(begun)
-				patience = time.After(max(c.cfg.StragglerAfter, stragglerFactor*took) - took)
+				patience = time.After(max(c.cfg.StragglerAfter, stragglerFactor*took, spinUp) - took)
 			}
 		case <-patience:
 			left = 0

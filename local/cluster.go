@@ -108,6 +108,9 @@ func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 1 }
 func (c *Cluster) openClient() {
 	cfg := s3g.ClientFromConf(c.opts.Conf)
 	cfg.LocalOM, cfg.OwnsOM = !c.several(), true
+	if c.several() {
+		cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
+	}
 	c.client = client.New(c.om, c.nodes, cfg)
 }
 
