@@ -349,7 +349,7 @@ func (n *fakeNode) fault(write bool) fault {
 }
 
 func (n *fakeNode) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
-	if err := n.w.verify(req.Token, "write", req.Block); err != nil {
+	if err := n.w.verify(req.Token, "write", req.Block); err != nil || req.Probe {
 		return err
 	}
 	f := n.fault(true)

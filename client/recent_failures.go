@@ -75,6 +75,13 @@ func (r *recent[K]) keys() (keys []K) {
 	return keys
 }
 
+// left returns for how long k is still remembered.
+func (r *recent[K]) left(k K) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return max(time.Until(r.until[k]), 0)
+}
+
 // health remembers recent failures, so that the next calls avoid them. This is only a
 // preference: a failed datanode is still used if there is no other.
 type health struct {
@@ -94,6 +101,17 @@ type replicaKey struct {
 }
 
 func (h *health) nodeFailed(id string) { h.failed.add(id, h.avoidFor) }
+
+// failedAgo returns how many nanoseconds ago each of the nodes has failed. It leaves out those that are only full.
+func (h *health) failedAgo(nodes []string) map[string]int64 {
+	ago := make(map[string]int64, len(nodes))
+	for _, id := range nodes {
+		if !h.full.has(id) {
+			ago[id] = int64(h.avoidFor - h.failed.left(id))
+		}
+	}
+	return ago
+}
 
 // nodeFull records that the node has no room. The client avoids it only until om knows this from
 // its heartbeats. om also notices when it has room again.

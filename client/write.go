@@ -59,7 +59,7 @@ func (c *Client) writeBody(ctx context.Context, kind blockKind, body io.Reader) 
 		case nil:
 			err = w.add(ch)
 		case errIdle:
-			err = w.interrupt()
+			err = w.idle()
 		case io.EOF:
 			return nil, 0, nil
 		}
@@ -100,6 +100,7 @@ type openBlock struct {
 	// commitSent is true if a datanode may have committed the block, whatever the writer has heard.
 	commitSent bool
 	written    time.Time // when off last grew
+	contacted  time.Time // when the datanodes last got a write or a probe
 
 	sums   []uint32 // with stripes: of the units of the block
 	pieces []uint32 // and the checksum of each piece so far, by shard
@@ -194,16 +195,23 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	defer out.free()
 	b.commitSent = b.commitSent || commit
 	acked, lost := w.c.replicate(w.ctx, b.replicas, b.min, out)
+	for _, node := range acked {
+		w.c.health.nodeWorks(node.GetId())
+	}
 	for _, f := range lost {
 		w.c.blame(w.ctx, b.id, f)
 	}
 	if b.off == 0 && refused(lost) {
 		return len(lost), errLeaseClosed
 	}
+	if b.off > 0 && stopping(lost) { // all datanodes can still commit the earlier bytes
+		return len(lost), errNodeStopping
+	}
 	if err := checkAcks(b, len(acked), lost); err != nil {
 		return len(lost), err
 	}
 	next.replicas, next.off, next.commitSent, next.written = acked, b.off+uint64(n), b.commitSent, time.Now()
+	next.contacted = next.written
 	*b = next
 	return len(lost), nil
 }

@@ -22,6 +22,10 @@ const maxClosed = 16
 // every replica.
 var errLeaseClosed = errors.New("the container has closed")
 
+// errNodeStopping means that a block must end at its last acknowledged length, because one of its datanodes is about
+// to stop.
+var errNodeStopping = errors.New("a datanode is stopping")
+
 // place writes the next of the waiting bytes to the current block, and returns how many that
 // were. If the block fails, place truncates it at its last acknowledged length, and writes the bytes
 // to another block.
@@ -69,7 +73,7 @@ func (w *writer) place() (int, error) {
 				continue
 			}
 		}
-		if errors.Is(err, errLeaseClosed) {
+		if errors.Is(err, errLeaseClosed) || errors.Is(err, errNodeStopping) {
 			closed++
 			i-- // no datanode failed
 		}
@@ -125,6 +129,11 @@ func (c *Client) ensureRepair(ctx context.Context, b *openBlock) error {
 // can write them to another container, on all replicas.
 func refused(lost []replicaError) bool {
 	return slices.ContainsFunc(lost, func(f replicaError) bool { return errors.Is(f.err, ozerr.ContainerClosed) })
+}
+
+// stopping reports whether a replica has refused a request because its datanode is about to stop.
+func stopping(lost []replicaError) bool {
+	return slices.ContainsFunc(lost, func(f replicaError) bool { return errors.Is(f.err, ozerr.NodeStopping) })
 }
 
 // checkAcks returns an error if too few replicas acknowledged a write. A replica may be missing because it has

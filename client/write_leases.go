@@ -143,7 +143,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 	nodes := p.c.health.failed.keys()
 	op := &ompb.AllocateBlocks{
 		Count: uint32(count), Replication: kind.Replication, Scheme: kind.Scheme, FixedScheme: kind.fixed,
-		ExcludeNodes: nodes, ExcludeContainers: p.c.health.closed.keys(),
+		ExcludeNodes: nodes, FailedAgoNs: p.c.health.failedAgo(nodes), ExcludeContainers: p.c.health.closed.keys(),
 		ExcludesFullNodes: slices.ContainsFunc(nodes, p.c.health.full.has), Small: kind.small,
 	}
 	if len(nodes) > 0 {
@@ -171,6 +171,9 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFail
 		return nil, err
 	}
 	granted := resp.GetLeases()
+	for _, id := range granted.GetRestartedNodes() {
+		p.c.health.nodeWorks(id)
+	}
 	var out []lease
 	now := time.Now()
 	size := granted.GetBlockSize()

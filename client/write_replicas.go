@@ -76,7 +76,6 @@ func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node, enough i
 			failed = append(failed, replicaError{n, errs[i]})
 		default:
 			acked = append(acked, n)
-			c.health.nodeWorks(n.GetId())
 		}
 	}
 	c.spinUps.answered(acked)

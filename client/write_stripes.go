@@ -4,7 +4,6 @@ package client
 
 import (
 	"slices"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/client/stripe"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -13,21 +12,17 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// slowStripe is how long a block waits for its next stripe. Then it ends, because a container that is closing drops
-// a block after half a minute without a write.
-const slowStripe = 10 * time.Second
-
 func (l *lease) striped() bool { return l.scheme.Shards() > 0 }
 
 // stripeSize returns the bytes of a full stripe, 0 for replicas.
 func (l *lease) stripeSize() int { return int(stripe.Size(l.scheme)) }
 
-// idleAt returns when the open block must end if no further stripe has come; zero: never.
-func (w *writer) idleAt() time.Time {
-	if b := w.cur; b != nil && b.striped() && b.off > 0 {
-		return b.written.Add(slowStripe)
+// shardOf returns the shard that a datanode of the lease has, 0 for a replica.
+func (l *lease) shardOf(node *commonpb.Node) uint32 {
+	if !l.striped() {
+		return 0
 	}
-	return time.Time{}
+	return uint32(l.scheme.Shard(slices.Index(l.replicas, node)))
 }
 
 // waitsForStripe reports whether the waiting bytes stay until they fill a stripe. If there is no memory for that,

@@ -279,6 +279,30 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 	}
 }
 
+// An om that answers makes the datanode ready, but only the leader's word ends the wait for the rebuild.
+func TestReadyIsNotRebuilt(t *testing.T) {
+	om, cfg := newOM(), config(t)
+	cfg.Heartbeat = 10 * time.Millisecond
+	s := start(t, cfg, om)
+	wantStatus := func(want int) {
+		t.Helper()
+		resp, err := http.Get("http://" + s.HTTPAddr() + "/readyz/rebuilt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := resp.Body.Close(); err != nil || resp.StatusCode != want {
+			t.Errorf("%s, %v; want %d", resp.Status, err, want)
+		}
+	}
+	om.until(t, "an answer before it", func(hb *dnpb.Heartbeat) bool { return hb.Sequence > 1 })
+	wantStatus(http.StatusServiceUnavailable)
+	om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+		return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, Rebuilt: hb.AwaitsRebuild}, nil
+	})
+	om.until(t, "no wait for the rebuild", func(hb *dnpb.Heartbeat) bool { return !hb.AwaitsRebuild })
+	wantStatus(http.StatusOK)
+}
+
 func TestPages(t *testing.T) {
 	om := newOM()
 	s := start(t, config(t), om)

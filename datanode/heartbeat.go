@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Times of heartbeats besides the configured interval.
@@ -174,6 +175,7 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	l.doneOrders, l.failedOrders = l.doneOrders[len(hb.DoneOrders):], l.failedOrders[len(hb.FailedOrders):]
 	l.mu.Unlock()
 	if response.GetLeader() && l.s.latest.leader(omState{response.GetRecovery(), response.GetAcknowledged()}) {
+		l.s.rebuild.note(response)
 		l.s.bad.remove(hb.BadBlocks)
 		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
 		l.s.orders.add(response.GetOrders(), l)
@@ -216,6 +218,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 		Recovery: latest.recovery, Acknowledged: latest.acknowledged, LedNs: int64(l.s.latest.sinceLed()),
 		OldBackupNs: int64(l.s.backup.late()),
 		TimeNs:      time.Now().UnixNano(), BootId: l.s.bootID,
+		AwaitsRebuild: l.s.rebuild.pending() != nil, FeatureLevel: ompb.FeatureLevel,
 	}
 	hb.Comparing, hb.ReportedTerm = comparing || len(hb.BadBlocks) == maxBadSent, term
 	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)

@@ -84,6 +84,9 @@ func (m *metrics) operation(op string) *opMetrics {
 }
 
 func (m *metrics) wrote(req *dnpb.WriteRequest, n int, start time.Time, err error) {
+	if req.GetProbe() {
+		return
+	}
 	op := m.writes
 	if req.GetCommit() || req.GetTruncate() {
 		op = m.commits

@@ -66,6 +66,8 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 		}
 		if t.follows(hb.Node.Id) {
 			result.Adopted = append(result.Adopted, describeNode(hb.Node))
+		} else {
+			result.Failed = append(result.Failed, describeNode(hb.Node))
 		}
 	}
 	for _, n := range t.nodes.All() {

@@ -92,6 +92,10 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 		s.badBlock(t, hb.Node.Id, b)
 	}
 	t.repair.ReportCompared(hb.Node.Id, !hb.Comparing && !response.WantFullReport && hb.ReportedTerm == t.term)
+	if hb.AwaitsRebuild {
+		response.RebuildWaitsFor = t.repair.RebuildWaitsFor(hb.Node.Id)
+		response.Rebuilt = response.RebuildWaitsFor == ""
+	}
 	response.Orders = t.orders.Pending(hb.Node.Id, time.Now(), maxOrders)
 	if response.DeletionsStopped = t.deletionsStopped.Load(); response.DeletionsStopped {
 		response.Orders = withoutDeletions(response.Orders)

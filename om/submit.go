@@ -60,7 +60,7 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_JoinGroup:
 		return s.member.Join(ctx, op.JoinGroup)
 	case *ompb.Request_ChangeGroup:
-		return s.member.Change(ctx, op.ChangeGroup)
+		return s.changeGroup(ctx, op.ChangeGroup)
 	}
 	if err := s.checkMetadata(req); err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 )
 
 // TestUpgradeToTheNextRelease upgrades a group, one om after the other, to a release whose new feature is the creation
-// of volumes. The feature is refused until the upgrade is finalized, and that needs every om.
+// of volumes. The feature is refused until the upgrade is finalized, and that needs every om and datanode.
 func TestUpgradeToTheNextRelease(t *testing.T) {
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)
@@ -38,6 +38,11 @@ func TestUpgradeToTheNextRelease(t *testing.T) {
 		install("om2") // an om can go back until the upgrade is finalized
 		install("om3", feature)
 		g.lead("om1")
+		g.beat.FeatureLevel = ompb.FeatureLevel
+		if err := finalize(); err == nil || !strings.Contains(err.Error(), "(dn1) runs an older version") {
+			t.Errorf("finalize before the datanode is upgraded: %v", err)
+		}
+		g.beat.FeatureLevel++
 		if err := finalize(); err == nil || !strings.Contains(err.Error(), "om2 runs an older version") {
 			t.Errorf("finalize before the last om is upgraded: %v", err)
 		}

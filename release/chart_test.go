@@ -169,6 +169,26 @@ func TestChart(t *testing.T) {
 	}
 }
 
+// Only one datanode may be away or wait for its rebuild, and the others must be able to reach it meanwhile.
+func TestBudgetWaitsForTheRebuild(t *testing.T) {
+	const name = "store-datanode"
+	c := render(t, "")
+	p := c.pods[slices.IndexFunc(c.pods, func(p pods) bool { return p.name == name })]
+	if path := p.template.Spec.Containers[0].ReadinessProbe.HTTPGet.Path; path != "/readyz/rebuilt" {
+		t.Errorf("the readiness probe asks for %s", path)
+	}
+	if !slices.ContainsFunc(c.budgets, func(b policyv1.PodDisruptionBudget) bool {
+		return b.Name == name && b.Spec.MaxUnavailable.IntValue() == 1
+	}) {
+		t.Errorf("the budgets are %v", c.budgets)
+	}
+	if !slices.ContainsFunc(c.services, func(s corev1.Service) bool {
+		return s.Name == name && s.Spec.PublishNotReadyAddresses
+	}) {
+		t.Error("a datanode that waits for its rebuild has no address")
+	}
+}
+
 // TestNetworkPolicies checks which ports strangers can reach, and that all pods of the store can reach each other.
 func TestNetworkPolicies(t *testing.T) {
 	for values, want := range map[string]string{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
@@ -45,11 +46,19 @@ func adoptDatanodes(ctx context.Context, s *cli.Session, oms *omclient.Client, o
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "Adopted %s.\n", english.Plural(len(result.Adopted), "datanode", ""))
-	if len(result.Absent) == 0 {
-		return nil
+	return reportAdoption(s.Out, result)
+}
+
+// reportAdoption fails only for datanodes that are running. Others may have been lost long ago.
+func reportAdoption(out io.Writer, result *ompb.Adoption) error {
+	fmt.Fprintf(out, "Adopted %s.\n", english.Plural(len(result.Adopted), "datanode", ""))
+	if len(result.Failed) > 0 {
+		return ozerr.New(ozerr.Unavailable, "not adopted: %s. See the log of each, and run this command again",
+			english.WordSeries(result.Failed, "and"))
 	}
-	return ozerr.New(ozerr.Unavailable,
-		"not adopted: %s. Run this command again when %s running, with the version of om",
-		english.WordSeries(result.Absent, "and"), english.PluralWord(len(result.Absent), "it is", "they are"))
+	if len(result.Absent) > 0 {
+		fmt.Fprintf(out, "Not running, and so not adopted: %s.\nIf such a datanode returns, run this command again. "+
+			"\"ozone admin status\" shows whether objects need it.\n", english.WordSeries(result.Absent, "and"))
+	}
+	return nil
 }

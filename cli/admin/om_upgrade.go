@@ -91,7 +91,8 @@ func newFinalizeCommand(s *cli.Session) *cobra.Command {
 		Use: "finalize", Aliases: []string{"finalizeupgrade"},
 		Short: "Complete an upgrade and turn on its new features",
 		Long: `Complete an upgrade: turn on features that older versions of om do not support. All oms must
-be upgraded and running. You cannot go back to an older version afterwards.
+be upgraded and running, and no running datanode may be older. Upgrade the gateways first too:
+om does not know their versions. You cannot go back to an older version afterwards.
 
   ozone admin om finalize`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {

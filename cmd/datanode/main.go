@@ -79,7 +79,10 @@ func (n *node) open(c *conf.Config, traces trace.TracerProvider, log zerolog.Log
 	if n.Server, err = datanode.Open(cfg, oms, log); err != nil {
 		return err
 	}
-	n.parts = append(n.parts, n.Server.Close)
+	n.parts = append(n.parts, func() error {
+		n.Drain()
+		return n.Server.Close()
+	})
 	return nil
 }
 

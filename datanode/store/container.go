@@ -45,6 +45,7 @@ type container struct {
 	writeErr     error // why nothing can be written, not even deletions; nil: writable
 	index        index
 	pending      map[uint64]*pending
+	writerHeard  time.Time     // of the last request for a pending block
 	committing   []*commit     // in log order, waiting for a sync
 	end          int64         // offset of the next record
 	durable      int64         // bytes that are synced

@@ -15,6 +15,11 @@ import (
 
 // Write implements client.Blocks.
 func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
+	s.writes.Add(1) // before admit, so that Drain waits for every request that it has not refused
+	defer s.writes.Add(-1)
+	if err := s.admit(req); err != nil || req.GetProbe() {
+		return err
+	}
 	in, err := parseWrite(req, data)
 	if err != nil {
 		return err
@@ -236,7 +241,7 @@ func (c *container) payloadOf(r record) int64 {
 func (c *container) setPending(p *pending) (wait int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pending[p.local] = p
+	c.pending[p.local], c.writerHeard = p, p.touched
 	c.markChanged()
 	if p.commit == nil {
 		return 0

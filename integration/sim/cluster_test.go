@@ -78,11 +78,12 @@ type cluster struct {
 
 // process is a running server.
 type process struct {
-	network *simnet.Process
-	parts   daemon.Closers
-	failed  <-chan error // sends the reason why the server ends by itself; nil for a gateway
-	om      *om.Server   // nil for other servers
-	killed  bool
+	network  *simnet.Process
+	parts    daemon.Closers
+	failed   <-chan error     // sends the reason why the server ends by itself; nil for a gateway
+	om       *om.Server       // nil for other servers
+	datanode *datanode.Server // likewise
+	killed   bool
 }
 
 // newCluster starts all servers, and waits until they work. The changes are applied before.
@@ -218,7 +219,13 @@ func (c *cluster) startDatanode(name string, p *process) {
 	}
 	s, err := datanode.OpenOn(c.disks[name].fs(), cfg, all, c.log(name))
 	c.must(err)
-	p.failed, p.parts = s.Failed(), append(p.parts, s.Close)
+	p.datanode, p.failed = s, s.Failed()
+	p.parts = append(p.parts, func() error {
+		if !p.killed {
+			s.Drain()
+		}
+		return s.Close()
+	})
 }
 
 func (c *cluster) startGateway(name string, p *process) {

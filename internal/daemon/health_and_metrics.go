@@ -37,15 +37,7 @@ func DebugMux(o DebugOptions) *http.ServeMux {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		plain(w, http.StatusOK, "ok\n")
 	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if o.Ready != nil {
-			if err := o.Ready(); err != nil {
-				plain(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")
-				return
-			}
-		}
-		plain(w, http.StatusOK, "ready\n")
-	})
+	mux.HandleFunc("GET /readyz", ReadyHandler(o.Ready))
 	metrics := metricsHandler(cmp.Or(o.Registry, prometheus.NewRegistry()), o.Secure)
 	mux.Handle("GET /metrics", metrics)
 	mux.Handle("GET /prom", metrics)
@@ -60,6 +52,19 @@ func DebugMux(o DebugOptions) *http.ServeMux {
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	return mux
+}
+
+// ReadyHandler answers 503 with the error of ready, and 200 if there is none or ready is nil.
+func ReadyHandler(ready func() error) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if ready != nil {
+			if err := ready(); err != nil {
+				plain(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")
+				return
+			}
+		}
+		plain(w, http.StatusOK, "ready\n")
+	}
 }
 
 // metricsHandler returns a page with the metrics in registry, to which it adds those of the process.

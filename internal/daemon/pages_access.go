@@ -20,7 +20,7 @@ type Access struct {
 	Hosts []string
 }
 
-// Guard protects the pages of h with the token in secure mode, except /healthz and /readyz.
+// Guard protects the pages of h with the token in secure mode, except the health checks.
 // Requests send it as a bearer token, or as the password of basic authentication with any user
 // name. In open mode, it refuses browsers that use a host name of a website, except those in a.Hosts.
 func Guard(h http.Handler, a Access) http.Handler {
@@ -47,7 +47,7 @@ func Guard(h http.Handler, a Access) http.Handler {
 // public reports whether a page needs no token in secure mode.
 func (a Access) public(path string) bool {
 	switch path {
-	case "/healthz", "/readyz":
+	case "/healthz", "/readyz", "/readyz/rebuilt":
 		return true
 	case "/metrics", "/prom":
 		return a.PublicMetrics

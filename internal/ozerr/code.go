@@ -74,6 +74,7 @@ const (
 	ChecksumMismatch  Code = "CHECKSUM_MISMATCH"
 	WrongNode         Code = "WRONG_NODE"         // the address now belongs to another datanode
 	DuplicateNode     Code = "DUPLICATE_DATANODE" // another process of the same datanode is running (ours)
+	NodeStopping      Code = "DATANODE_STOPPING"  // it only lets unfinished blocks end (ours)
 	DiskFull          Code = "DISK_OUT_OF_SPACE"
 	DiskFailed        Code = "IO_EXCEPTION"
 	InProgress        Code = "IN_PROGRESS" // the disk is still working on the request: repeat the call (ours)

@@ -95,6 +95,7 @@ type allocRequest struct {
 	excludedNodes      []string
 	excludesFull       bool // some of these are only full
 	excludedContainers []uint64
+	restartedNodes     []string // not excluded, because they have started again since they failed
 
 	small  bool        // the blocks are small ones
 	wanted ompb.Scheme // what the scheme stands for; zero: replicas
@@ -102,8 +103,15 @@ type allocRequest struct {
 }
 
 func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
-	r := allocRequest{count: int(max(req.Count, 1)), excludedNodes: req.ExcludeNodes,
+	r := allocRequest{count: int(max(req.Count, 1)),
 		excludesFull: req.ExcludesFullNodes, excludedContainers: req.ExcludeContainers}
+	for _, id := range req.ExcludeNodes {
+		if a.view.RestartedWithin(id, time.Duration(req.FailedAgoNs[id])) {
+			r.restartedNodes = append(r.restartedNodes, id)
+		} else {
+			r.excludedNodes = append(r.excludedNodes, id)
+		}
+	}
 	if req.Count > maxLeases {
 		return r, ozerr.New(ozerr.InvalidArgument, "%d blocks requested, at most %d are allowed at once", req.Count,
 			maxLeases)
@@ -179,7 +187,8 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	out := &ompb.BlockLeases{BlockSize: a.cfg.BlockSize, ValidNs: int64(a.cfg.LeaseTTL)}
+	out := &ompb.BlockLeases{BlockSize: a.cfg.BlockSize, ValidNs: int64(a.cfg.LeaseTTL),
+		RestartedNodes: r.restartedNodes}
 	for i := range r.count {
 		c := lessLeased(usable)
 		c.leased++

@@ -46,7 +46,8 @@ type View struct {
 type node struct {
 	last       *dnpb.Heartbeat // only its scalar fields and disks are used
 	seen       time.Time
-	full       bool // a full container report has come
+	restarted  time.Time // when last.Process took the place of another process
+	full       bool      // a full container report has come
 	containers map[uint64]*dnpb.ContainerReport
 	used       uint64 // bytes of the disks that containers take
 	shards     map[heldShard]struct{}
@@ -74,6 +75,14 @@ func (v *View) Late(hb *dnpb.Heartbeat) bool {
 	defer v.mu.Unlock()
 	id := hb.GetNode().GetId()
 	return v.nodes[id].late(hb, v.healthOf(id) != Healthy)
+}
+
+// RestartedWithin reports whether a new process of the datanode has sent its first heartbeat less than d ago.
+func (v *View) RestartedWithin(id string, d time.Duration) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	n := v.nodes[id]
+	return n != nil && v.now().Sub(n.restarted) < d
 }
 
 // NewView returns an empty view; now nil is time.Now.
@@ -110,6 +119,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	}
 	if n.last != nil && n.last.Process != hb.Process {
 		n.former, n.full = n.last.Process, false // changes from one process do not apply to another's report
+		n.restarted = now
 	}
 	n.last, n.seen = hb, now
 	shards := shardsOf(hb)
@@ -266,6 +276,7 @@ type Status struct {
 	Health              Health
 	Seen                time.Time // of the last heartbeat; zero if there was none
 	Version             string
+	FeatureLevel        uint32 // of its release
 	Capacity, Remaining uint64 // of its disks
 	// Used is the space of its containers, from their reports.
 	Used       uint64
@@ -297,6 +308,7 @@ func (v *View) status(id string) Status {
 		s.Capacity, s.Used, s.Remaining = n.last.Capacity, n.used+n.shardBytes, n.last.Remaining
 		s.Containers, s.Full, s.OldBackup = len(n.containers)+len(n.shards), n.full, time.Duration(n.last.OldBackupNs)
 		s.Machine = n.last.BootId
+		s.FeatureLevel = n.last.FeatureLevel
 	}
 	return s
 }

@@ -16,21 +16,23 @@ import (
 // outageAfter is how long there must be no leader until this counts as an outage. Elections are faster.
 const outageAfter = 3 * time.Second
 
-// watchLeader finds out why there is no leader, for Outage.
+// watchLeader finds out why there is no leader, for Outage and ExplainNoLeader.
 func (m *Member) watchLeader() {
 	led := time.Now()
 	for range ticks.Every(m.ctx, memberTick) {
 		if hasLeader(m.node) {
 			led = time.Now()
+			m.noLeader.Store(nil)
 			if m.outage.Swap(nil) != nil {
 				m.log.Info().Msg("the oms have a leader again")
 			}
 			continue
 		}
+		why := m.explainOutage()
+		m.noLeader.Store(&why)
 		if time.Since(led) < outageAfter {
 			continue
 		}
-		why := m.explainOutage()
 		if m.outage.Swap(&why) == nil && m.ctx.Err() == nil {
 			m.log.Error().Msg("the oms have no leader: " + why)
 		}
@@ -92,12 +94,12 @@ func (m *Member) explainOutage() string {
 	return "enough of them run, but they have not elected one; /readyz of each om says why"
 }
 
-// ExplainNoLeader adds the reason to a NotLeader error if it names no leader because there is an outage.
+// ExplainNoLeader adds the reason to a NotLeader error if it names no leader.
 func (m *Member) ExplainNoLeader(err error) error {
 	var e *ozerr.Error
-	why := m.Outage()
+	why := m.noLeader.Load()
 	if why == nil || !errors.As(err, &e) || e.Code != ozerr.NotLeader || e.Detail != "" {
 		return err
 	}
-	return ozerr.New(ozerr.NotLeader, "the oms have no leader: %v", why)
+	return ozerr.New(ozerr.NotLeader, "the oms have no leader: %s", *why)
 }

@@ -186,8 +186,8 @@ func (m *Manager) LacksBlocks() bool {
 func (m *Manager) Checking() (checking, fetching bool, err error) {
 	s := m.survey(m.now(), nil)
 	for id, n := range s.datanodes {
-		done, _ := m.compared.Load(id)
-		checking = checking || (n.Health != fleet.Dead && done != true)
+		_, done := m.compared.Load(id)
+		checking = checking || (n.Health != fleet.Dead && !done)
 	}
 	checks := m.damage.pending()
 	m.running.addChecks(checks)

@@ -50,7 +50,7 @@ type Manager struct {
 	last    atomic.Pointer[assessment] // of the last round
 	ledger  *ledger                    // only rounds use it; nil: the next one assesses all containers
 
-	compared sync.Map // by node, see ReportCompared
+	compared sync.Map // by node, the time since which it is done; see ReportCompared
 
 	lag       atomic.Int64 // dates are compared with the time that is this many nanoseconds before now
 	requested atomic.Bool  // the next round is due
@@ -191,7 +191,13 @@ func (m *Manager) ReportIncomplete(container uint64) {
 
 // ReportCompared notes whether a datanode has compared its containers with om's lists, and has reported the
 // incomplete ones in this term.
-func (m *Manager) ReportCompared(node string, done bool) { m.compared.Store(node, done) }
+func (m *Manager) ReportCompared(node string, done bool) {
+	if done {
+		m.compared.LoadOrStore(node, m.now())
+	} else {
+		m.compared.Delete(node)
+	}
+}
 
 // ReportFailedWrite notes that a client has gone on without a member of a container. The container counts as
 // doubtful until it is closed and its members agree.

@@ -28,6 +28,8 @@ type assessment struct {
 	work     []finding
 	offers   offers // for the balancer
 	unknown  int    // reported containers that the metadata does not have
+
+	rebuildable int // see noteRebuildable
 }
 
 // heldKey identifies a replica or a shard on a node.
@@ -102,6 +104,7 @@ func (s *survey) assessor(a *assessment, l *ledger, withOffers bool) func(*ompb.
 		}
 		a.noteLookups(s, &c, v)
 		a.noteDoubt(s, &c, v)
+		a.noteRebuildable(&c, v)
 	}
 }
 

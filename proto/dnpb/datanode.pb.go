@@ -146,7 +146,8 @@ func (ListBlocksRequest_Inspection) EnumDescriptor() ([]byte, []int) {
 // block was deleted; CLOSED_CONTAINER_IO, the container accepts no new blocks (while
 // CLOSING it accepts the rest of unfinished ones); DISK_OUT_OF_SPACE; IO_EXCEPTION;
 // INVALID_REQUEST, a gap, or the previous chunk was not a multiple of 256 KiB; TIMEOUT, the
-// outcome is unknown: repeat the request.
+// outcome is unknown: repeat the request; DATANODE_STOPPING, nothing was stored, and the datanode
+// waits some seconds for the commit of the bytes that it has.
 type WriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Block *commonpb.BlockID      `protobuf:"bytes,1,opt,name=block,proto3" json:"block,omitempty"`
@@ -173,7 +174,9 @@ type WriteRequest struct {
 	// but its disk works: repeat the request. 0: it answers when the write is done.
 	ProgressMs uint32 `protobuf:"varint,170,opt,name=progress_ms,json=progressMs,proto3" json:"progress_ms,omitempty"`
 	// The shard that gets this piece of the block (see Shard in shard.go); 0: the replica.
-	Shard         uint32 `protobuf:"varint,10,opt,name=shard,proto3" json:"shard,omitempty"`
+	Shard uint32 `protobuf:"varint,10,opt,name=shard,proto3" json:"shard,omitempty"`
+	// A probe stores nothing. A writer that waits for its next bytes asks whether the datanode is stopping.
+	Probe         bool `protobuf:"varint,11,opt,name=probe,proto3" json:"probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +286,13 @@ func (x *WriteRequest) GetShard() uint32 {
 		return x.Shard
 	}
 	return 0
+}
+
+func (x *WriteRequest) GetProbe() bool {
+	if x != nil {
+		return x.Probe
+	}
+	return false
 }
 
 type WriteResponse struct {
@@ -1018,7 +1028,9 @@ type Heartbeat struct {
 	Shards      []*ContainerReport `protobuf:"bytes,182,rep,name=shards,proto3" json:"shards,omitempty"` // like containers
 	// There may be incomplete replicas that neither this heartbeat nor an earlier one has reported.
 	Comparing     bool   `protobuf:"varint,183,opt,name=comparing,proto3" json:"comparing,omitempty"`
-	ReportedTerm  uint64 `protobuf:"varint,184,opt,name=reported_term,json=reportedTerm,proto3" json:"reported_term,omitempty"` // the term of the leader that gets those reports
+	ReportedTerm  uint64 `protobuf:"varint,184,opt,name=reported_term,json=reportedTerm,proto3" json:"reported_term,omitempty"`    // the term of the leader that gets those reports
+	AwaitsRebuild bool   `protobuf:"varint,185,opt,name=awaits_rebuild,json=awaitsRebuild,proto3" json:"awaits_rebuild,omitempty"` // no leader has answered this process with "rebuilt" yet
+	FeatureLevel  uint32 `protobuf:"varint,186,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`    // of the oms of its release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1217,6 +1229,20 @@ func (x *Heartbeat) GetComparing() bool {
 func (x *Heartbeat) GetReportedTerm() uint64 {
 	if x != nil {
 		return x.ReportedTerm
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetAwaitsRebuild() bool {
+	if x != nil {
+		return x.AwaitsRebuild
+	}
+	return false
+}
+
+func (x *Heartbeat) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
 	}
 	return 0
 }
@@ -1454,8 +1480,12 @@ type HeartbeatResponse struct {
 	Acknowledged uint64 `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	// From the leader: a check has found a contradiction, so blocks stay in quarantine.
 	DeletionsStopped bool `protobuf:"varint,700,opt,name=deletions_stopped,json=deletionsStopped,proto3" json:"deletions_stopped,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// From the leader, with awaits_rebuild: whatever was lost or missed before the start of this datanode has been
+	// rebuilt. Otherwise rebuild_waits_for says in words what is left.
+	Rebuilt         bool   `protobuf:"varint,185,opt,name=rebuilt,proto3" json:"rebuilt,omitempty"`
+	RebuildWaitsFor string `protobuf:"bytes,186,opt,name=rebuild_waits_for,json=rebuildWaitsFor,proto3" json:"rebuild_waits_for,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *HeartbeatResponse) Reset() {
@@ -1556,6 +1586,20 @@ func (x *HeartbeatResponse) GetDeletionsStopped() bool {
 		return x.DeletionsStopped
 	}
 	return false
+}
+
+func (x *HeartbeatResponse) GetRebuilt() bool {
+	if x != nil {
+		return x.Rebuilt
+	}
+	return false
+}
+
+func (x *HeartbeatResponse) GetRebuildWaitsFor() string {
+	if x != nil {
+		return x.RebuildWaitsFor
+	}
+	return ""
 }
 
 // TokenKey verifies block tokens. It is sent over authenticated, encrypted connections
@@ -2097,7 +2141,7 @@ var File_dnpb_datanode_proto protoreflect.FileDescriptor
 
 const file_dnpb_datanode_proto_rawDesc = "" +
 	"\n" +
-	"\x13dnpb/datanode.proto\x12\x0eozone.datanode\x1a\x15commonpb/common.proto\"\xc7\x02\n" +
+	"\x13dnpb/datanode.proto\x12\x0eozone.datanode\x1a\x15commonpb/common.proto\"\xdd\x02\n" +
 	"\fWriteRequest\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
@@ -2111,7 +2155,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\vprogress_ms\x18\xaa\x01 \x01(\rR\n" +
 	"progressMs\x12\x14\n" +
 	"\x05shard\x18\n" +
-	" \x01(\rR\x05shard\"\x0f\n" +
+	" \x01(\rR\x05shard\x12\x14\n" +
+	"\x05probe\x18\v \x01(\bR\x05probe\"\x0f\n" +
 	"\rWriteResponse\"\xcf\x02\n" +
 	"\vReadRequest\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
@@ -2177,7 +2222,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\n" +
 	"disk_bytes\x18\a \x01(\x04R\tdiskBytes\x12 \n" +
 	"\vquarantined\x18\b \x01(\x04R\vquarantined\x12\x14\n" +
-	"\x05shard\x18\t \x01(\rR\x05shard\"\xe6\x06\n" +
+	"\x05shard\x18\t \x01(\rR\x05shard\"\xb4\a\n" +
 	"\tHeartbeat\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.ozone.common.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2209,7 +2254,9 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\rold_backup_ns\x18\xab\x01 \x01(\x03R\voldBackupNs\x128\n" +
 	"\x06shards\x18\xb6\x01 \x03(\v2\x1f.ozone.datanode.ContainerReportR\x06shards\x12\x1d\n" +
 	"\tcomparing\x18\xb7\x01 \x01(\bR\tcomparing\x12$\n" +
-	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\"^\n" +
+	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\x12&\n" +
+	"\x0eawaits_rebuild\x18\xb9\x01 \x01(\bR\rawaitsRebuild\x12$\n" +
+	"\rfeature_level\x18\xba\x01 \x01(\rR\ffeatureLevel\"^\n" +
 	"\fOrderFailure\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
@@ -2225,7 +2272,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\bcapacity\x18\x03 \x01(\x04R\bcapacity\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tremaining\x18\x05 \x01(\x04R\tremaining\x12\x16\n" +
-	"\x06device\x18\a \x01(\x04R\x06device\"\xf6\x02\n" +
+	"\x06device\x18\a \x01(\x04R\x06device\"\xbe\x03\n" +
 	"\x11HeartbeatResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -2238,7 +2285,9 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\brecovery\x18\x82\x01 \x01(\x04R\brecovery\x12\x15\n" +
 	"\x05adopt\x18\xe8\x02 \x01(\bR\x05adopt\x12\"\n" +
 	"\facknowledged\x18n \x01(\x04R\facknowledged\x12,\n" +
-	"\x11deletions_stopped\x18\xbc\x05 \x01(\bR\x10deletionsStopped\"Q\n" +
+	"\x11deletions_stopped\x18\xbc\x05 \x01(\bR\x10deletionsStopped\x12\x19\n" +
+	"\arebuilt\x18\xb9\x01 \x01(\bR\arebuilt\x12+\n" +
+	"\x11rebuild_waits_for\x18\xba\x01 \x01(\tR\x0frebuildWaitsFor\"Q\n" +
 	"\bTokenKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1d\n" +

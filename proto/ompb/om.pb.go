@@ -9310,8 +9310,10 @@ type AllocateBlocks struct {
 	// Some of exclude_nodes are only full, which is no reason for fewer replicas.
 	ExcludesFullNodes bool `protobuf:"varint,340,opt,name=excludes_full_nodes,json=excludesFullNodes,proto3" json:"excludes_full_nodes,omitempty"`
 	Small             bool `protobuf:"varint,202,opt,name=small,proto3" json:"small,omitempty"` // each block has at most SmallBlock bytes
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// How long ago each of exclude_nodes has failed. A datanode that has started again since then is not excluded.
+	FailedAgoNs   map[string]int64 `protobuf:"bytes,341,rep,name=failed_ago_ns,json=failedAgoNs,proto3" json:"failed_ago_ns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AllocateBlocks) Reset() {
@@ -9400,14 +9402,22 @@ func (x *AllocateBlocks) GetSmall() bool {
 	return false
 }
 
+func (x *AllocateBlocks) GetFailedAgoNs() map[string]int64 {
+	if x != nil {
+		return x.FailedAgoNs
+	}
+	return nil
+}
+
 type BlockLeases struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Leases        []*BlockLease          `protobuf:"bytes,1,rep,name=leases,proto3" json:"leases,omitempty"`
-	BlockSize     uint64                 `protobuf:"varint,2,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`            // at most this many bytes in each block
-	ValidNs       int64                  `protobuf:"varint,4,opt,name=valid_ns,json=validNs,proto3" json:"valid_ns,omitempty"`                  // begin to write a block within this time after the request
-	TokenValidNs  int64                  `protobuf:"varint,5,opt,name=token_valid_ns,json=tokenValidNs,proto3" json:"token_valid_ns,omitempty"` // secure mode: finish the block within this time after the request
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Leases         []*BlockLease          `protobuf:"bytes,1,rep,name=leases,proto3" json:"leases,omitempty"`
+	BlockSize      uint64                 `protobuf:"varint,2,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`               // at most this many bytes in each block
+	ValidNs        int64                  `protobuf:"varint,4,opt,name=valid_ns,json=validNs,proto3" json:"valid_ns,omitempty"`                     // begin to write a block within this time after the request
+	TokenValidNs   int64                  `protobuf:"varint,5,opt,name=token_valid_ns,json=tokenValidNs,proto3" json:"token_valid_ns,omitempty"`    // secure mode: finish the block within this time after the request
+	RestartedNodes []string               `protobuf:"bytes,6,rep,name=restarted_nodes,json=restartedNodes,proto3" json:"restarted_nodes,omitempty"` // see AllocateBlocks.failed_ago_ns
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BlockLeases) Reset() {
@@ -9466,6 +9476,13 @@ func (x *BlockLeases) GetTokenValidNs() int64 {
 		return x.TokenValidNs
 	}
 	return 0
+}
+
+func (x *BlockLeases) GetRestartedNodes() []string {
+	if x != nil {
+		return x.RestartedNodes
+	}
+	return nil
 }
 
 type BlockLease struct {
@@ -13250,6 +13267,7 @@ type Adoption struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Adopted       []string               `protobuf:"bytes,1,rep,name=adopted,proto3" json:"adopted,omitempty"` // datanodes, as "host (id)"
 	Absent        []string               `protobuf:"bytes,2,rep,name=absent,proto3" json:"absent,omitempty"`   // registered datanodes that do not follow this om yet
+	Failed        []string               `protobuf:"bytes,3,rep,name=failed,proto3" json:"failed,omitempty"`   // datanodes that were running, and have not followed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13294,6 +13312,13 @@ func (x *Adoption) GetAdopted() []string {
 func (x *Adoption) GetAbsent() []string {
 	if x != nil {
 		return x.Absent
+	}
+	return nil
+}
+
+func (x *Adoption) GetFailed() []string {
+	if x != nil {
+		return x.Failed
 	}
 	return nil
 }
@@ -19799,7 +19824,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19811,7 +19836,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19872,7 +19897,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19884,7 +19909,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19927,7 +19952,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19939,7 +19964,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20003,7 +20028,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20015,7 +20040,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20963,7 +20988,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fcommon_prefixes\x18\x02 \x03(\tR\x0ecommonPrefixes\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x19\n" +
 	"\bnext_key\x18\x04 \x01(\tR\anextKey\x12$\n" +
-	"\x0enext_upload_id\x18\x05 \x01(\tR\fnextUploadId\"\xa1\x02\n" +
+	"\x0enext_upload_id\x18\x05 \x01(\tR\fnextUploadId\"\xb1\x03\n" +
 	"\x0eAllocateBlocks\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12 \n" +
 	"\vreplication\x18\x02 \x01(\tR\vreplication\x12#\n" +
@@ -20972,13 +20997,18 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\"\n" +
 	"\ffixed_scheme\x18\xc9\x01 \x01(\bR\vfixedScheme\x12/\n" +
 	"\x13excludes_full_nodes\x18\xd4\x02 \x01(\bR\x11excludesFullNodes\x12\x15\n" +
-	"\x05small\x18\xca\x01 \x01(\bR\x05small\"\x9b\x01\n" +
+	"\x05small\x18\xca\x01 \x01(\bR\x05small\x12N\n" +
+	"\rfailed_ago_ns\x18\xd5\x02 \x03(\v2).ozone.om.AllocateBlocks.FailedAgoNsEntryR\vfailedAgoNs\x1a>\n" +
+	"\x10FailedAgoNsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xc4\x01\n" +
 	"\vBlockLeases\x12,\n" +
 	"\x06leases\x18\x01 \x03(\v2\x14.ozone.om.BlockLeaseR\x06leases\x12\x1d\n" +
 	"\n" +
 	"block_size\x18\x02 \x01(\x04R\tblockSize\x12\x19\n" +
 	"\bvalid_ns\x18\x04 \x01(\x03R\avalidNs\x12$\n" +
-	"\x0etoken_valid_ns\x18\x05 \x01(\x03R\ftokenValidNs\"\xd0\x01\n" +
+	"\x0etoken_valid_ns\x18\x05 \x01(\x03R\ftokenValidNs\x12'\n" +
+	"\x0frestarted_nodes\x18\x06 \x03(\tR\x0erestartedNodes\"\xd0\x01\n" +
 	"\n" +
 	"BlockLease\x12%\n" +
 	"\x02id\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x02id\x12.\n" +
@@ -21363,10 +21393,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eResumeFromCopy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\"=\n" +
 	"\x0eAdoptDatanodes\x12+\n" +
-	"\x11without_datanodes\x18\x01 \x01(\bR\x10withoutDatanodes\"<\n" +
+	"\x11without_datanodes\x18\x01 \x01(\bR\x10withoutDatanodes\"T\n" +
 	"\bAdoption\x12\x18\n" +
 	"\aadopted\x18\x01 \x03(\tR\aadopted\x12\x16\n" +
-	"\x06absent\x18\x02 \x03(\tR\x06absent\"J\n" +
+	"\x06absent\x18\x02 \x03(\tR\x06absent\x12\x16\n" +
+	"\x06failed\x18\x03 \x03(\tR\x06failed\"J\n" +
 	"\n" +
 	"ReserveIDs\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
@@ -21982,7 +22013,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 226)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 227)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -22205,41 +22236,42 @@ var file_ompb_om_proto_goTypes = []any{
 	nil,                               // 218: ozone.om.KeyMeta.TagsEntry
 	nil,                               // 219: ozone.om.KeyResult.LocationsEntry
 	nil,                               // 220: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 221: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 222: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 223: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 224: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 225: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 226: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 227: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 228: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 229: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 230: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 231: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 232: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 233: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 234: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 235: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 236: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 237: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 238: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 239: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 240: ozone.common.Error
-	(*BackupState)(nil),               // 241: ozone.om.BackupState
-	(*JobLease)(nil),                  // 242: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 243: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 244: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 245: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 246: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 247: ozone.common.Block
-	(*commonpb.Node)(nil),             // 248: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 249: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 250: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 251: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 252: ozone.om.JobStatus
-	(*Finding)(nil),                   // 253: ozone.om.Finding
-	(*ReplicationRule)(nil),           // 254: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 255: google.protobuf.FieldOptions
+	nil,                               // 221: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 222: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 223: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 224: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 225: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 226: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 227: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 228: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 229: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 230: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 231: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 232: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 233: ozone.om.FinishUnsent
+	(*LeaseJob)(nil),                  // 234: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 235: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 236: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 237: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 238: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 239: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 240: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 241: ozone.common.Error
+	(*BackupState)(nil),               // 242: ozone.om.BackupState
+	(*JobLease)(nil),                  // 243: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 244: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 245: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 246: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 247: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 248: ozone.common.Block
+	(*commonpb.Node)(nil),             // 249: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 250: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 251: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 252: ozone.datanode.ContainerState
+	(*JobStatus)(nil),                 // 253: ozone.om.JobStatus
+	(*Finding)(nil),                   // 254: ozone.om.Finding
+	(*ReplicationRule)(nil),           // 255: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 256: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -22254,8 +22286,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	231, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	232, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	232, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	233, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	52,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
@@ -22318,18 +22350,18 @@ var file_ompb_om_proto_depIdxs = []int32{
 	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	233, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	234, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	110, // 77: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	124, // 78: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	146, // 79: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	122, // 80: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	234, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	235, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	235, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	236, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	139, // 83: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	236, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	237, // 85: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	238, // 86: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	239, // 87: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	237, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	238, // 85: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	239, // 86: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	240, // 87: ozone.om.Request.mend:type_name -> ozone.om.Mend
 	170, // 88: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
 	167, // 89: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
 	175, // 90: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
@@ -22351,7 +22383,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	197, // 106: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
 	207, // 107: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 108: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	240, // 109: ozone.om.Response.error:type_name -> ozone.common.Error
+	241, // 109: ozone.om.Response.error:type_name -> ozone.common.Error
 	12,  // 110: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
 	13,  // 111: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
 	19,  // 112: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
@@ -22377,15 +22409,15 @@ var file_ompb_om_proto_depIdxs = []int32{
 	92,  // 132: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
 	115, // 133: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
 	123, // 134: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	241, // 135: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	242, // 135: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
 	163, // 136: ozone.om.Response.events:type_name -> ozone.om.EventPage
 	96,  // 137: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
 	158, // 138: ozone.om.Response.iam:type_name -> ozone.om.IAMState
 	20,  // 139: ozone.om.Response.usage:type_name -> ozone.om.Usage
 	108, // 140: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	242, // 141: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	243, // 142: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	244, // 143: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	243, // 141: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	244, // 142: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	245, // 143: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
 	126, // 144: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
 	171, // 145: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
 	168, // 146: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
@@ -22396,7 +22428,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	190, // 151: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
 	202, // 152: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
 	205, // 153: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	245, // 154: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	246, // 154: ozone.om.Response.check:type_name -> ozone.om.CheckReport
 	20,  // 155: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
 	12,  // 156: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
 	27,  // 157: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
@@ -22424,7 +22456,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	30,  // 179: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
 	188, // 180: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 181: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	246, // 182: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	247, // 182: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
 	213, // 183: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
 	14,  // 184: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
 	214, // 185: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
@@ -22440,7 +22472,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	211, // 195: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
 	40,  // 196: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
 	41,  // 197: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	247, // 198: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	248, // 198: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
 	42,  // 199: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
 	27,  // 200: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
 	45,  // 201: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
@@ -22450,7 +22482,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 205: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
 	40,  // 206: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
 	41,  // 207: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	247, // 208: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	248, // 208: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
 	47,  // 209: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
 	27,  // 210: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
 	45,  // 211: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
@@ -22460,8 +22492,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	43,  // 215: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
 	19,  // 216: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
 	219, // 217: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	248, // 218: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	249, // 219: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	249, // 218: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	250, // 219: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
 	14,  // 220: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
 	165, // 221: ozone.om.ListKeys.at:type_name -> ozone.om.At
 	43,  // 222: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
@@ -22471,7 +22503,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	57,  // 226: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
 	47,  // 227: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
 	59,  // 228: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	240, // 229: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	241, // 229: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
 	14,  // 230: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
 	47,  // 231: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 232: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
@@ -22505,9 +22537,9 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 260: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 261: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
 	41,  // 262: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	247, // 263: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	248, // 263: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
 	41,  // 264: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	247, // 265: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	248, // 265: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
 	14,  // 266: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
 	69,  // 267: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
 	66,  // 268: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
@@ -22519,147 +22551,148 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 274: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 275: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
 	66,  // 276: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	78,  // 277: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	250, // 278: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	248, // 279: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	249, // 280: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	250, // 281: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	250, // 282: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	247, // 283: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	251, // 284: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 285: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	249, // 286: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	251, // 287: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 288: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 289: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	248, // 290: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 291: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	221, // 292: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 293: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	222, // 294: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	223, // 295: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	224, // 296: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 297: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 298: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 299: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 300: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 301: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 302: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 303: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	225, // 304: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	226, // 305: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 306: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	250, // 307: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 308: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 309: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 310: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	248, // 311: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 312: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 313: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 314: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	112, // 315: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 316: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 317: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	252, // 318: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 319: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 320: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 321: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 322: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 323: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	253, // 324: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	3,   // 325: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 326: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	249, // 327: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	251, // 328: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	248, // 329: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	249, // 330: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	141, // 331: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	250, // 332: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	142, // 333: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	147, // 334: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 335: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	155, // 336: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	154, // 337: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	154, // 338: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	160, // 339: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 340: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 341: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	161, // 342: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	188, // 343: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 344: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	168, // 345: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	169, // 346: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 347: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	165, // 348: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	165, // 349: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	173, // 350: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	172, // 351: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	172, // 352: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	172, // 353: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	172, // 354: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	172, // 355: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	174, // 356: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 357: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	240, // 358: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	174, // 359: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 360: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 361: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	240, // 362: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 363: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 364: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 365: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 366: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 367: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 368: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 369: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 370: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 371: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 372: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 373: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 374: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 375: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 376: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 377: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 378: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 379: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 380: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 381: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 382: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 383: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	213, // 384: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	243, // 385: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	198, // 386: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	199, // 387: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 388: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	165, // 389: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	165, // 390: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	227, // 391: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	228, // 392: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	198, // 393: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 394: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 395: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	229, // 396: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 397: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	230, // 398: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 399: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 400: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 401: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	254, // 402: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 403: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 404: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 405: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	240, // 406: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	198, // 407: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	203, // 408: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	203, // 409: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	255, // 410: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	255, // 411: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 412: ozone.om.operation:type_name -> ozone.om.Operation
-	413, // [413:413] is the sub-list for method output_type
-	413, // [413:413] is the sub-list for method input_type
-	412, // [412:413] is the sub-list for extension type_name
-	410, // [410:412] is the sub-list for extension extendee
-	0,   // [0:410] is the sub-list for field type_name
+	221, // 277: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	78,  // 278: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	251, // 279: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	249, // 280: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	250, // 281: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	251, // 282: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	251, // 283: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	248, // 284: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	252, // 285: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 286: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	250, // 287: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	252, // 288: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 289: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 290: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	249, // 291: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 292: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	222, // 293: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 294: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	223, // 295: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	224, // 296: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	225, // 297: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 298: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 299: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 300: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 301: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 302: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 303: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 304: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	226, // 305: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	227, // 306: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 307: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	251, // 308: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 309: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 310: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 311: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	249, // 312: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 313: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 314: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 315: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	112, // 316: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 317: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 318: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	253, // 319: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 320: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 321: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 322: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 323: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 324: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	254, // 325: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	3,   // 326: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 327: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	250, // 328: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	252, // 329: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	249, // 330: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	250, // 331: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	141, // 332: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	251, // 333: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	142, // 334: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	147, // 335: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 336: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	155, // 337: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	154, // 338: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	154, // 339: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	160, // 340: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 341: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 342: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	161, // 343: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	188, // 344: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 345: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	168, // 346: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	169, // 347: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 348: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	165, // 349: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	165, // 350: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	173, // 351: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	172, // 352: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	172, // 353: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	172, // 354: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	172, // 355: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	172, // 356: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	174, // 357: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 358: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	241, // 359: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	174, // 360: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 361: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 362: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	241, // 363: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 364: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 365: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 366: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 367: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 368: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 369: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 370: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 371: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 372: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 373: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 374: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 375: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 376: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 377: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 378: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 379: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 380: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 381: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 382: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 383: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 384: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	213, // 385: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	244, // 386: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	198, // 387: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	199, // 388: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 389: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	165, // 390: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	165, // 391: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	228, // 392: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	229, // 393: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	198, // 394: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 395: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 396: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	230, // 397: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 398: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	231, // 399: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 400: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 401: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 402: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	255, // 403: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 404: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 405: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 406: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	241, // 407: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	198, // 408: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	203, // 409: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	203, // 410: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	256, // 411: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	256, // 412: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 413: ozone.om.operation:type_name -> ozone.om.Operation
+	414, // [414:414] is the sub-list for method output_type
+	414, // [414:414] is the sub-list for method input_type
+	413, // [413:414] is the sub-list for extension type_name
+	411, // [411:413] is the sub-list for extension extendee
+	0,   // [0:411] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22888,7 +22921,7 @@ func file_ompb_om_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   226,
+			NumMessages:   227,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

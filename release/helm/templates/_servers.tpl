@@ -49,7 +49,8 @@ datanode:
   command: [datanode]
   replicas: {{ .Values.datanode.replicas }}
   ports: {data: 9859, web: 9882}
-  health: *health
+  # The disruption budget lets the next pod go only when the store has rebuilt what this one had lost or missed.
+  health: {port: web, scheme: HTTP, live: /healthz, ready: /readyz/rebuilt, metrics: /metrics}
   volumes:
   {{- range $i, $size := .Values.datanode.disks }}
     disk{{ $i }}: {{ $size }}

@@ -43,7 +43,7 @@ metadata:
   labels: {{- $labels | nindent 4 }}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # the oms have to find each other before they are ready
+  publishNotReadyAddresses: true # oms elect a leader, and datanodes are rebuilt, before they are ready
   selector: {{- $selector | nindent 4 }}
   ports:
     {{- range $port, $number := $server.ports }}

@@ -1,0 +1,23 @@
+package om
+
+import (
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// changeGroup carries out a change of the group of oms. The end of an upgrade cannot be taken back, so it is refused
+// while a running datanode has not been upgraded.
+func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Response, error) {
+	if op.Action == ompb.ChangeGroup_FINALIZE && s.member.Leads() {
+		for _, n := range s.view.Nodes() {
+			if n.ID != ompb.BackupNode && n.Health == fleet.Healthy && n.FeatureLevel < s.cfg.Raft.Release.Level() {
+				return nil, ozerr.New(ozerr.InvalidArgument, "datanode %s runs an older version: upgrade it first",
+					describeNode(n.Node))
+			}
+		}
+	}
+	return s.member.Change(ctx, op)
+}

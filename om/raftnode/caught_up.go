@@ -1,0 +1,46 @@
+package raftnode
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// leaderCommits holds the commit indexes that leaders have sent to this process. raft itself tells a follower's commit
+// index only as far as the follower's log reaches.
+type leaderCommits struct {
+	first, highest atomic.Uint64 // 0: none yet
+}
+
+// note takes the commit index from a request of a leader. Only one goroutine may call it.
+func (c *leaderCommits) note(rpc raft.RPC) {
+	var index uint64
+	switch req := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		index = req.LeaderCommitIndex // 0 in heartbeats
+		c.first.CompareAndSwap(0, index)
+	case *raft.InstallSnapshotRequest:
+		index = req.LastLogIndex
+	}
+	c.highest.Store(max(c.highest.Load(), index))
+}
+
+// CaughtUp returns nil if this follower has a vote, has every entry that was committed when it started, and is at most
+// promoteLag entries behind now. Then the group can do without another member.
+//
+// The log is compared before the vote: a node that has lost its disk copies old memberships too, in which it voted.
+func (n *Node) CaughtUp() error {
+	first, highest := n.trans.commits.first.Load(), n.trans.commits.highest.Load()
+	switch {
+	case first == 0:
+		return errors.New("this om is waiting for the metadata of the leader")
+	case n.raft.AppliedIndex() < first || n.Applied()+promoteLag < highest:
+		return fmt.Errorf("this om is catching up: it is at entry %d, and the leader at %d", n.Applied(), highest)
+	case !slices.ContainsFunc(n.Roles(), func(r Role) bool { return r.ID == n.cfg.ID && r.Voter }):
+		return errors.New("this om has no vote yet")
+	}
+	return nil
+}

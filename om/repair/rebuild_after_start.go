@@ -1,0 +1,54 @@
+// Whether the cluster has made up for the restart or the replacement of a datanode.
+
+package repair
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// RebuildWaitsFor says in words why the cluster may still lack replicas or shards after the start of a datanode. It
+// returns "" if everything that can be rebuilt is complete.
+//
+// Invariant: only what om has learned after the datanode's report of its containers counts. An empty datanode may
+// replace one that still passes for healthy, so every datanode with containers must have sent a heartbeat since then,
+// or have been dead in the last round.
+func (m *Manager) RebuildWaitsFor(node string) string {
+	value, compared := m.compared.Load(node)
+	if !compared {
+		return "this datanode is comparing its containers with the metadata"
+	}
+	reported, last := value.(time.Time), m.last.Load()
+	for _, n := range m.nodes.All() {
+		id := n.Node.Id
+		if id != ompb.BackupNode && last.members[id] > 0 && !last.dead[id] && m.view.Status(id).Seen.Before(reported) {
+			return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", n.Node.Host, id)
+		}
+	}
+	switch {
+	case !last.LeaderReady || !last.made.After(reported):
+		return "om has not assessed the containers since this datanode started"
+	case last.rebuildable > 0:
+		return english.Plural(last.rebuildable, "container has", "containers have") +
+			" to be rebuilt; \"ozone admin status\" has the details"
+	}
+	return ""
+}
+
+// noteRebuildable counts a container whose objects may have fewer replicas or shards than they should. Data without a
+// source in the cluster do not count, because waiting does not bring them back.
+func (a *assessment) noteRebuildable(c *evaluation.Container, v evaluation.Verdict) {
+	if !c.Listed || c.Info.InBackup() || v.Health == evaluation.Missing || v.Health == evaluation.Unhealthy {
+		return
+	}
+	fewMembers := c.Info.Encoding == nil && len(c.Info.Nodes) < c.Factor // an open container has no health
+	lacksBlocks := (a.doubtful[c.Info.Id] || c.Incomplete) && !c.Lacks
+	if v.Health == evaluation.UnderReplicated || fewMembers || lacksBlocks {
+		a.rebuildable++
+	}
+}
