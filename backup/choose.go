@@ -58,6 +58,10 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 	if err != nil || point == nil {
 		return nil, nil, cmp.Or(err, cmp.Or(damage...), ErrNoSuchPoint)
 	}
+	if later, ok := lastAfterRestore(points, chosen); ok {
+		warnings = append(warnings, fmt.Errorf("this point is of a restored store, and lacks what its original has "+
+			"written after that restore, up to point %s", later.ShortName()))
+	}
 	for _, p := range all {
 		newer := comparePoints(p, chosen) > 0 || p.Time.After(chosen.Time)
 		if junk[p] != nil && newer && (wish.At.IsZero() || !p.Time.After(wish.At)) {
@@ -68,6 +72,17 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 		warnings = append(warnings, fmt.Errorf("newer points are skipped, because %w", d))
 	}
 	return point, warnings, nil
+}
+
+// lastAfterRestore returns the last point that an older lineage has added between the restore of the chosen point's
+// store and that point. An original that was idle during "resume" can do so before its copy has made a first point.
+func lastAfterRestore(points []Point, chosen Point) (_ Point, found bool) {
+	for _, p := range slices.Backward(points) {
+		if p.chain.recovery < chosen.chain.recovery && p.Time.After(chosen.Recovery()) && !p.Time.After(chosen.Time) {
+			return p, true
+		}
+	}
+	return Point{}, false
 }
 
 // chooseByTime returns the last point up to a limit, which may be zero. A lineage replaces the older ones, unless they

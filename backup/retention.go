@@ -131,7 +131,7 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 	for _, b := range bases {
 		if limit = min(limit, b.chain.start); !remaining[b.chain.parent] {
 			file, err := readPoint(ctx, w.at, b.Name(), b.size)
-			if errors.Is(err, place.ErrRefused) && w.isContinued(ctx, b, points) { // the refusal may end
+			if errors.Is(err, place.ErrRefused) && w.hasRelative(ctx, b, points) { // the refusal may end
 				return nil, fmt.Errorf("no packs are pruned: %w", err)
 			} else if errors.Is(err, place.ErrDamaged) {
 				continue
@@ -156,11 +156,13 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 	return points, g.Wait()
 }
 
-// isContinued reports whether a genuine point continues a base or its chain. Such a base is probably no junk. If it is,
-// it delays pruning only until that point has expired.
-func (w *Writer) isContinued(ctx context.Context, base Point, points []Point) bool {
+// hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as after "ozone
+// backup run" beside a gateway's backup. Such a base is probably no junk. If it is, it delays pruning only until that
+// point has expired.
+func (w *Writer) hasRelative(ctx context.Context, base Point, points []Point) bool {
 	return slices.ContainsFunc(points, func(p Point) bool {
-		return (p.chain == base.chain || p.chain.parent == base.chain.start) && w.decrypts(ctx, p)
+		sibling := p.chain.parent == base.chain.parent && p.chain.parent != noParent
+		return (p.chain == base.chain || p.chain.parent == base.chain.start || sibling) && w.decrypts(ctx, p)
 	})
 }
 

@@ -122,3 +122,23 @@ func TestRefusedBaseKeepsItsPacksUnlessItIsJunk(t *testing.T) {
 		t.Errorf("%d of %d points are intact: %v", len(f.intact()), len(all), err)
 	}
 }
+
+// A second writer has made a single base, whose parent has been pruned since.
+func TestRefusedBaseThatNothingContinuesKeepsItsPacks(t *testing.T) {
+	f := newFixture(t)
+	f.writeChains(31, 24, 17, 10, 3)
+	first := f.points()[0]
+	pack := &backuppb.Pack{Name: newName(packsFolder, Point{chain: chain{start: first.chain.parent}}), Size: 1}
+	must(t, f.at.Write(t.Context(), pack.Name, []byte{0}, time.Time{}))
+	single := Point{Time: first.Time.Add(2 * day), serial: first.serial + 1}
+	single.chain = chain{start: stampOf(single.Time), parent: first.chain.parent}
+	file := &backuppb.Point{Cluster: "c", Packs: []*backuppb.Pack{pack}}
+	must(t, writePoint(t.Context(), f.at, single.Name(), file, time.Time{}))
+	f.restart()
+	all := f.points()
+	f.failOn(http.MethodGet, single.Name(), http.StatusForbidden)
+	_, err := f.w.Check(t.Context())
+	if f.failure = nil; !slices.Equal(f.intact(), all) {
+		t.Errorf("%d of %d points are intact: %v", len(f.intact()), len(all), err)
+	}
+}

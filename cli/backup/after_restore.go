@@ -76,8 +76,14 @@ func awaitChecks(ctx context.Context, s *cli.Session, c *client.Client) (waited 
 	}
 }
 
+// repairs is the part of *client.Client that reports on the replication manager.
+type repairs interface {
+	Plan(ctx context.Context, assumed *ompb.Plan) ([]*ompb.PlannedStep, error)
+	Replication(ctx context.Context) (client.ReplicationReport, error)
+}
+
 // awaitCopies waits while om can give the data more redundancy. A restore fetches only one copy from the backup.
-func awaitCopies(ctx context.Context, s *cli.Session, c *client.Client) error {
+func awaitCopies(ctx context.Context, s *cli.Session, c repairs) error {
 	for polls := 0; ; polls++ {
 		steps, err := c.Plan(ctx, nil) // first, because a step becomes an order
 		if err != nil {

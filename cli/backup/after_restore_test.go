@@ -1,11 +1,16 @@
 package backup
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -42,4 +47,44 @@ func TestResumeSparesReplicas(t *testing.T) {
 	if spareReplicas(ctx, c) == nil {
 		t.Error("a failed change is sent again too")
 	}
+}
+
+// slowCopy is a replication manager that plans a copy for a minute, and carries it out for another one.
+type slowCopy struct {
+	began time.Time
+	fails bool
+}
+
+func (c slowCopy) Plan(context.Context, *ompb.Plan) (steps []*ompb.PlannedStep, _ error) {
+	if time.Since(c.began) < time.Minute {
+		steps = append(steps, &ompb.PlannedStep{})
+	}
+	return steps, nil
+}
+
+func (c slowCopy) Replication(context.Context) (client.ReplicationReport, error) {
+	report, minutes := client.ReplicationReport{Running: true}, time.Since(c.began)/time.Minute
+	if minutes == 1 {
+		report.Orders = 1
+	}
+	if minutes < 2 || c.fails {
+		report.ByHealth = map[string]uint64{"UNDER_REPLICATED": 1}
+	}
+	return report, nil
+}
+
+func TestWaitIncludesTheFurtherCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, fails := range []bool{false, true} {
+			var said strings.Builder
+			var session cli.Session
+			session.Err = &said
+			manager := slowCopy{time.Now(), fails}
+			err := awaitCopies(t.Context(), &session, manager)
+			took, warned := time.Since(manager.began), strings.Contains(said.String(), "too few copies")
+			if err != nil || took != 2*time.Minute || warned != fails {
+				t.Errorf("the copy fails: %v; the wait ends after %v: %v, %q", fails, took, err, said.String())
+			}
+		}
+	})
 }

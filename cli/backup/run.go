@@ -24,6 +24,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
 // attempts is how many rounds the command makes at most. Each has less to send than the one before.
@@ -91,15 +92,24 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 		errors.Join(c.Close(), nodes.Close(), om.Close()))
 }
 
-// encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine.
+// encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine. It
+// refuses damaged keys, because a restore could not read the encrypted objects.
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
 	stores := discovery.Find(s.Running)
 	i := slices.IndexFunc(stores, func(r discovery.Store) bool { return cli.SameOM(r.OM, om) })
-	if keys != nil || err != nil || i < 0 || stores[i].EncryptionKeys == "" {
-		return keys, err
+	source := "the configured keys of server-side encryption"
+	if keys == nil && err == nil && i >= 0 && stores[i].EncryptionKeys != "" {
+		source = stores[i].EncryptionKeys
+		keys, err = os.ReadFile(source)
 	}
-	return os.ReadFile(stores[i].EncryptionKeys)
+	if keys == nil || err != nil {
+		return nil, err
+	}
+	if _, err := sse.ParseKeyring(keys); err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	return keys, nil
 }
 
 func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {

@@ -156,6 +156,8 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target) error {
 				now.Failed, name)
 		case now.Doubt != "":
 			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
+		case now.LeftOut > 0:
+			return ozerr.Wrap(ozerr.Unavailable, replication.CheckLeftOut(ctx, c, now), "%s", name)
 		default:
 			return nil
 		}

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,6 +59,28 @@ func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
 	})
 }
 
+// The original is idle during the resume, and makes a point before its copy does.
+func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
+	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		time.Sleep(5 * time.Minute)
+		at, points := v.points()
+		restored := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		restored.must(backup.CheckOriginalStopped(restored.ctx(), restored.admin))
+		original.store("late", 100)
+		original.awaitBackup(2 * time.Minute)
+		original.close()
+		_, points = v.points()
+		late := points[len(points)-1].ShortName()
+		restored.must(restored.admin.ResumeAfterRestore(restored.ctx()))
+		restored.awaitBackup(3 * time.Minute)
+
+		at, points = v.points()
+		if _, warnings, err := backup.Choose(v.ctx(), at, points, backup.Wish{}); !strings.Contains(fmt.Sprint(warnings), late) {
+			v.t.Errorf("point %s is not named: %v, %v", late, warnings, err)
+		}
+	})
+}
+
 func TestCleanStopMakesALastPoint(t *testing.T) {
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
@@ -75,6 +99,39 @@ func TestCleanStopMakesALastPoint(t *testing.T) {
 		if c.stop("s3g1"); time.Since(began) > 20*time.Second {
 			t.Errorf("with a link that hangs, the stop took %v", time.Since(began))
 		}
+	})
+}
+
+// The store knows what an incomplete restore has not found, before anything has tried to read it.
+func TestIncompleteRestoreListsItsMissingObjects(t *testing.T) {
+	withBackup(t, false, nil, func(original *cluster, v *vault) {
+		for _, key := range []string{"lost", "kept"} {
+			original.store(key, 700<<10)
+			original.awaitBackup(2 * time.Minute)
+		}
+		original.close()
+		at, points := v.points()
+		point, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		_, err = at.Remove(v.ctx(), point.Packs()[0].Name)
+		v.must(err)
+		c := newSite(v.t, 1, 1<<30)
+		c.backup, c.dirs["om1"] = v.config(), c.newDir()
+		_, err = restore.Restore(v.ctx(), at, point,
+			restore.Options{Dir: c.dirs["om1"], ID: "om1", Incomplete: true, Progress: func(int) {}})
+		v.must(err)
+		c.startSite()
+		c.await("only the lost object is missing", 30*time.Second, func() error {
+			var keys []string
+			err := c.admin.MissingObjects(c.ctx(), func(o client.MissingObject) error {
+				keys = append(keys, o.Key)
+				return nil
+			})
+			if err == nil && !slices.Equal(keys, []string{"lost"}) {
+				err = fmt.Errorf("%q are missing", keys)
+			}
+			return err
+		})
 	})
 }
 

@@ -40,12 +40,12 @@ func TestGuard(t *testing.T) {
 		{"junk", true, "t0ken", func(r *http.Request) { r.Header.Set("Authorization", "t0ken") }, false},
 	} {
 		h := pages(c.secure, c.token)
-		for _, path := range []string{"/", "/metrics", "/prom", "/debug/pprof/", "/debug/pprof/cmdline", "/healthz", "/readyz", "/nothing", "//healthz/../metrics"} {
+		for _, path := range []string{"/", "/metrics", "/prom", "/debug/pprof/", "/debug/pprof/cmdline", "/healthz", "/readyz", "/readyz/rebuilt", "/nothing", "//healthz/../metrics"} {
 			r := httptest.NewRequest(http.MethodGet, "http://h"+path, nil)
 			c.show(r)
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, r)
-			health := path == "/healthz" || path == "/readyz"
+			health := path == "/healthz" || path == "/readyz" || path == "/readyz/rebuilt"
 			if refused := w.Code == http.StatusUnauthorized; refused == (c.ok || health) {
 				t.Errorf("%s %s: %d", c.name, path, w.Code)
 			}

@@ -172,6 +172,8 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
 	if r.Since, r.Scanning = c.index, false; r.Existing && !r.Disabled {
 		c.scanFor(t, r)
+	} else if c.req.UndoesSetting && !r.Disabled { // no scan sends what was written while the rule was gone
+		t.Unchecked = c.index
 	}
 }
 
@@ -193,11 +195,7 @@ func (c *call) doubtTargets() {
 	}
 	for _, id := range buckets {
 		all := c.targets(id)
-		for _, t := range all.Targets {
-			if t.Enabled() {
-				t.Unchecked = c.index
-			}
-		}
+		all.MarkUnchecked(c.index)
 		c.putTargets(id, all)
 	}
 }

@@ -36,12 +36,21 @@ func (x *ReplicationTarget) Job() string {
 	return fmt.Sprintf("%s%d of %s/%s", ReplicationJobs, x.GetId(), x.GetSourceVolume(), x.GetSourceBucket())
 }
 
+// MarkUnchecked notes that the enabled targets may lack what is older than a raft index.
+func (x *ReplicationTargets) MarkUnchecked(index uint64) {
+	for _, t := range x.Targets {
+		if t.Enabled() {
+			t.Unchecked = index
+		}
+	}
+}
+
 // Doubt says why the target may lack objects although nothing waits, and what to do. It returns "" if there is no
 // such reason.
 func (x *ReplicationTarget) Doubt() string {
 	if x.GetUnchecked() == 0 {
 		return ""
 	}
-	return `the replica is not checked since the restore, and may lack objects: "ozone replicate resync ` +
+	return `the replica is not checked since a restore or an undo, and may lack objects: "ozone replicate resync ` +
 		x.SourceBucket + `" sends them, also those that were deleted there on purpose`
 }

@@ -88,7 +88,8 @@ type ReplicationTarget struct {
 	LeftOut      uint64                 `protobuf:"varint,19,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // copies from other stores that were not marked, by the last scan or since
 	Resyncing    bool                   `protobuf:"varint,18,opt,name=resyncing,proto3" json:"resyncing,omitempty"`            // the scan also marks versions that have arrived by replication
 	// The raft index of a restore or recovery that no resync has followed. The target may lack what is older, because
-	// the changes that were lost may have deleted it there.
+	// the changes that were lost may have deleted it there. Or that of an undo which has brought back a rule that does
+	// not cover existing versions.
 	Unchecked uint64 `protobuf:"varint,20,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// Only in responses.
 	OldestNs      int64  `protobuf:"varint,15,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // time of the oldest row; 0: there is none
