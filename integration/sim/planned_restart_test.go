@@ -153,8 +153,16 @@ func TestMachinesAreReplacedNoFasterThanRebuilt(t *testing.T) {
 		for _, names := range threeMachines {
 			keys = append(keys, put(stripedBucket, names[0], client.PutOptions{}),
 				put(replicasBucket, names[0], client.PutOptions{}))
+			slow := names[0] == "dn1" // this rebuild begins long after the old datanodes count as dead
+			c.must(c.admin.RunReplication(c.ctx(), !slow))
 			c.wipe(names...)
 			c.start(names...)
+			if slow {
+				if time.Sleep(3 * time.Minute); c.running["dn1"].datanode.Rebuilt() == nil {
+					t.Error("a datanode is ready although nothing was rebuilt")
+				}
+				c.must(c.admin.RunReplication(c.ctx(), true))
+			}
 			for _, name := range names {
 				c.await(name+" is rebuilt", 5*time.Minute, c.running[name].datanode.Rebuilt)
 			}
@@ -168,7 +176,8 @@ func TestMachinesAreReplacedNoFasterThanRebuilt(t *testing.T) {
 // As soon as an om with an empty disk is ready, the group can do without the other follower.
 func TestReadyOMHasAVote(t *testing.T) {
 	scenario(t, func(c *cluster) {
-		_, followers := c.leader()
+		leader, followers := c.leader()
+		c.net.Delay(leader, followers[0], 50*time.Millisecond)
 		c.wipe(followers[0])
 		c.start(followers[0])
 		for began := time.Now(); c.running[followers[0]].om.Ready() != nil; time.Sleep(time.Millisecond) {
@@ -176,7 +185,12 @@ func TestReadyOMHasAVote(t *testing.T) {
 				c.t.Fatal(c.running[followers[0]].om.Ready())
 			}
 		}
-		c.stop(followers[1])
+		for _, member := range c.group(leader).GetMembers() {
+			if member.Role == "LEARNER" {
+				c.t.Errorf("%s is ready without a vote", member.Id)
+			}
+		}
+		c.kill(followers[1])
 		c.put("after")
 	})
 }
