@@ -27,6 +27,7 @@ type Target struct {
 	Waiting, Failed      uint64 // changes; Waiting does not include the failed ones
 	Sent, SentBytes      uint64 // since ScanBegan
 	LeftOut              uint64 // copies from other stores that were not marked, by the last scan or since
+	LostDeletions        bool   // it may have missed deletions that no undo can send any more
 	Scanning             bool   // existing versions are being marked
 	ScanBegan, ScanEnded time.Time
 	Oldest               time.Time // of the oldest unsent change; zero: there is none
@@ -152,7 +153,7 @@ func targetFrom(t *ompb.ReplicationTarget) Target {
 		ID: t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
 		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
 		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
-		LeftOut: t.GetLeftOut(), Doubt: t.Doubt(),
+		LeftOut: t.GetLeftOut(), Doubt: t.Doubt(), LostDeletions: t.GetLostDeletions(),
 		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
 		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
 	}

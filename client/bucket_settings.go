@@ -67,10 +67,6 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 		op.Change = &ompb.SetBucket_Acl{Acl: aclTo(change.ACL)}
 	case change.Encryption != nil:
 		op.Change = &ompb.SetBucket_Encryption{Encryption: defaultEncryptionTo(change.Encryption)}
-	case change.Document != nil && change.Document.Kind == DocumentWebsite:
-		op.Change = &ompb.SetBucket_Website{Website: change.Document.Content}
-	case change.Document != nil && change.Document.Kind == DocumentLogging:
-		op.Change = &ompb.SetBucket_Logging{Logging: change.Document.Content}
 	case change.Document != nil:
 		d := change.Document
 		op.Change = &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: d.Kind, Content: d.Content,

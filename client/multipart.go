@@ -30,6 +30,8 @@ type Upload struct {
 	Owner             string
 	Initiator         string // as in UploadOptions
 	VersionID         string // likewise
+	CreatedBy         string // the user, as the history names users
+	CreatedIndex      uint64 // the raft index of its creation
 	Meta              Meta
 	ChecksumAlgorithm string
 	ChecksumType      string
@@ -90,6 +92,12 @@ type UploadListing struct {
 	Truncated      bool
 	NextKey        string
 	NextUploadID   string
+}
+
+// ETagOfParts returns the ETag that om computes for an object with these parts.
+func ETagOfParts(parts []Part) (string, error) {
+	etags := mapSlice(parts, func(p Part) *ompb.Part { return &ompb.Part{Etag: p.ETag} })
+	return partsums.ExtendETag(&ompb.Appends{}, etags...)
 }
 
 // CombinesChecksum reports whether om computes the checksum of a multipart object from those of
@@ -289,6 +297,9 @@ func uploadFrom(u *ompb.UploadInfo) Upload {
 			ACL: aclFrom(u.GetAcl()), Retention: retentionFrom(u.GetRetention()), LegalHold: u.GetLegalHold(),
 		},
 		Encryption: encryptionFrom(u.GetEncryption()),
+	}
+	if by := u.GetCreatedBy(); by != nil {
+		out.CreatedBy, out.CreatedIndex = by.User, by.Index()
 	}
 	if name := u.GetGatewayChecksum(); name != "" {
 		out.ChecksumAlgorithm, out.ChecksumType = name, "COMPOSITE"

@@ -197,9 +197,10 @@ func (c *Client) deleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 	}
 	failpoint.Hit("client/after-delete")
 	var done []DeleteResult
-	for _, r := range resp.GetDeletes().GetResults() {
+	results := resp.GetDeletes().GetResults()
+	for i, r := range results[:min(len(results), len(keys))] {
 		result := DeleteResult{
-			Key: r.GetKey(), Existed: r.GetExisted(), Err: ozerr.FromProto(r.GetError()),
+			Key: keys[i].Key, Existed: r.GetExisted(), Err: ozerr.FromProto(r.GetError()),
 			VersionID: r.GetVersionId(), DeleteMarker: r.GetDeleteMarker(), MarkerAdded: r.GetMarkerAdded(),
 		}
 		if len(done) > 0 && errors.Is(result.Err, ozerr.Unavailable) {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -17,6 +18,25 @@ func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 		DeletedId: o.DeletedID,
 	}))
 	return resp.GetSettingsUndo(), err
+}
+
+// ChangedSettings returns the names of the settings that an undo of objects with these options leaves changed. With
+// DeletedID, they are those in which the two buckets differ. For a bucket that is filled again after its deletion, they
+// are all that have changed in its history.
+func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptions) ([]string, error) {
+	if o.At.Emptied {
+		o.At = Moment{}
+	}
+	found, err := c.UndoSettings(ctx, ref, o, true)
+	names := found.GetDiffering()
+	for _, step := range found.GetSteps() {
+		names = append(names, step.Setting)
+	}
+	for _, user := range found.GetUsers() {
+		names = append(names, user.Settings...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
 }
 
 // ReleaseOptions select changes of locks among those of the last day.

@@ -104,6 +104,10 @@ type UndoPlan struct {
 	Taken      KeySample // with DeletedID: stay away, because the new bucket has other objects under these keys
 	Shared     KeySample // with By: that user and another one have changed them, and the change of the other stays
 	Relabelled KeySample // keep tags or an ACL from after the moment; without Exact, only restored keys are counted
+
+	LostVersions  bool   // noncurrent versions of the moment may have been evicted from the history
+	LostDeletions bool   // with Exact: so were deletions that the targets of replication may have missed
+	At, Until     Moment // those of the options, as raft indexes
 }
 
 // KeySample is a number of keys, and the first of them.
@@ -167,6 +171,8 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 	})
 	return UndoPlan{
 		Steps: steps, Next: plan.GetNext(), Incomplete: plan.GetIncomplete(),
+		LostVersions: plan.GetLostVersions(), LostDeletions: plan.GetLostDeletions(),
+		At: Moment{Index: plan.GetAtIndex()}, Until: Moment{Index: plan.GetUntilIndex()},
 		ShortLived: KeySample{plan.GetShortLived().GetCount(), plan.GetShortLived().GetFirst()},
 		Newer:      KeySample{plan.GetNewer().GetCount(), plan.GetNewer().GetFirst()},
 		Taken:      KeySample{plan.GetTaken().GetCount(), plan.GetTaken().GetFirst()},

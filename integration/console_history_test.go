@@ -96,4 +96,19 @@ func consoleHistory(t *testing.T, ctx context.Context) {
 	b.click("Restore bucket")
 	b.sees("3 objects restored.")
 	mustGet(t, s3, "/photos/notes.txt", []byte("second"))
+
+	// Somebody replaces the bucket with one that has other settings.
+	b.click("Buckets")
+	b.click("Delete photos")
+	b.click("Also delete all objects in it")
+	b.fill("Type “photos” to confirm", "photos")
+	b.click("Delete bucket")
+	b.sees("Deleted buckets")
+	mustPut(t, s3, "/photos", nil)
+	mustPut(t, s3, "/photos?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+	b.click("Restore photos")
+	b.sees("The deleted bucket has had other settings: versioning.")
+	b.click("I trust the present settings of this bucket")
+	b.within("dialog").click("Restore")
+	b.sees("3 objects restored. The deleted bucket")
 }

@@ -205,7 +205,7 @@ func (s *Server) room(req *ompb.Request) error {
 	}
 	set := req.GetSetBucket()
 	grows := rewrites || req.Operation().GetGrows() ||
-		set.GetAcl() != nil || len(set.GetWebsite())+len(set.GetLogging()) > 0 ||
+		set.GetAcl() != nil ||
 		(len(set.GetDocument().GetContent()) > 0 && set.GetDocument().GetKind() != "lifecycle") ||
 		(req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req) && s.space.critical())
 	err := s.node.View(func(tx *table.Txn) error {

@@ -93,6 +93,9 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		if t.LeftOut > 0 {
 			j.Report.Text += fmt.Sprintf(", but %d copies from other stores were left out", t.LeftOut)
 		}
+		if t.LostDeletions {
+			j.Report.Text += "; the target may still have versions that were deleted here"
+		}
 		if t.Scan != nil && !j.Running { // only the sender moves a scan on
 			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 		}

@@ -445,3 +445,30 @@ func (w *town) keysOf(query, size string) (names []string) {
 	w.Fatal("the listing does not end")
 	return nil
 }
+
+func TestUndoNamesChangesOfTheBucketItself(t *testing.T) {
+	w := newTown(t)
+	says := func(query, want string) {
+		t.Helper()
+		if got := w.ok("root", "POST /bucket?dry-run&ozone-undo="+query, ""); !strings.Contains(got, want) {
+			t.Errorf("the undo of %s says %s, want %s", query, got, want)
+		}
+	}
+	policy := strings.Replace(allowReplicas, "%s", `"s3:GetObject"`, 1)
+	w.ok("root", "PUT /bucket", "")
+	w.ok("root", "PUT /bucket/a", "secret")
+	w.ok("root", "DELETE /bucket/a", "")
+	w.ok("root", "DELETE /bucket", "")
+	w.ok("root", "PUT /bucket", "")
+	w.snapshot("new")
+	says("new", `"Settings":null,"Replaced":false`)
+	w.ok("root", "PUT /bucket?policy", policy)
+	says("new", `"Settings":["policy"]`)
+	says(url.QueryEscape(time.Now().Add(-time.Hour).UTC().Format(time.RFC3339)), `"Replaced":true`)
+
+	deleted := w.ok("root", "GET /?ozone-deleted", "")
+	merge := url.QueryEscape(between(deleted, `"Full":"`, `"`)) + "&deleted=" + between(deleted, `"ID":"`, `"`)
+	says(merge, `"Settings":["policy"]`)
+	w.fails("root", "POST /bucket?ozone-undo="+merge, "", 400, "InvalidRequest")
+	w.undo("root", merge+"&keep-settings", "a")
+}

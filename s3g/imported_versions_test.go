@@ -169,3 +169,19 @@ func TestReplicasReplaceOnlyWhatMayBeDeleted(t *testing.T) {
 		w.ok(w.clerk("s3:*"), "PUT"+version, "newer", replica...)
 	}
 }
+
+func TestCopyDoesNotInheritAChosenETag(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	forged := replicaOf("2001-02-03T04:05:06Z", "X-Minio-Source-Etag", md5Hex("true"))
+	w.ok("alice", "PUT /bucket/single", "forged", forged...)
+	upload := "/bucket/parts?uploadId=" + between(w.ok("alice", "POST /bucket/parts?uploads", ""), "<UploadId>", "</UploadId>")
+	w.ok("alice", "PUT "+upload+"&partNumber=1", "forged")
+	w.ok("alice", "POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+md5Hex("forged")+
+		"</ETag></Part></CompleteMultipartUpload>", forged...)
+	for _, key := range []string{"single", "parts"} {
+		if got := w.ok("alice", "PUT /bucket/copy", "", "x-amz-copy-source", "/bucket/"+key); !strings.Contains(got, md5Hex("forged")) {
+			t.Errorf("the copy of %s: %s", key, got)
+		}
+	}
+}

@@ -359,3 +359,80 @@ func TestUndoDoesNotFillASwappedBucket(t *testing.T) {
 		w.ozone("undo photos -y --keep-settings", "1\n", 0, "Restored 1 key")
 	}
 }
+
+// beginUpload creates an upload with one part, and returns the function that completes it.
+func (w *theft) beginUpload(user, key string) (complete func(user string)) {
+	w.Helper()
+	upload, err := w.c.CreateUpload(w.as(user), w.key(key), client.UploadOptions{Protection: client.Protection{LegalHold: true}})
+	w.must(nil, err)
+	ref := client.UploadRef{KeyRef: w.key(key), ID: upload.ID}
+	part, err := w.c.PutPart(w.as(user), ref, 1, strings.NewReader("part"), client.PutOptions{})
+	w.must(nil, err)
+	return func(user string) {
+		w.must(w.c.CompleteUpload(w.as(user), ref, []client.Part{part}, client.CompleteOptions{ExpectedSize: part.Size}))
+	}
+}
+
+func TestLocksOfAnUploadBelongToItsCreator(t *testing.T) {
+	w := newTheft(t)
+	w.lockByDefault("alice", 30)
+	w.beginUpload("alice", "backup")("thief")
+	w.beginUpload("thief", "junk")("alice")
+	w.ozone("admin locks release thief-key -y", "", 0)
+	w.wantLocks("backup", 30, true)
+	w.wantLocks("junk", 0, false)
+}
+
+func TestUndoNamesUnfinishedUploads(t *testing.T) {
+	w := newTheft(t)
+	w.enableLocks("alice")
+	w.beginUpload("thief", "earlier")
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	w.beginUpload("alice", "backup")
+	w.beginUpload("thief", "junk")
+	w.ozone("undo photos --at before --exact -y", "", 0, "Unfinished uploads", ": backup by alice and 1 other.")
+	w.ozone("undo photos --at before --by thief -y", "", 0, ": junk by thief.")
+}
+
+func TestUndoCountsKeysAndVersionsSeparately(t *testing.T) {
+	w := newTheft(t)
+	w.enableLocks("alice")
+	for range 3 {
+		w.put("alice", "a")
+	}
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	for range 3 {
+		w.erase("a")
+	}
+	w.must(w.c.PutObject(w.as("thief"), w.key("a"), strings.NewReader(""), client.PutOptions{Modified: time.Unix(1, 0)}))
+	w.ozone("undo photos --at before --exact -y", "", 0, "Restored 1 key ", "Restored 2 versions", "Deleted 1 version")
+}
+
+// evicted is a store whose history has lost deletions that were not replicated.
+type evicted struct{ *client.Client }
+
+func (e evicted) PlanUndo(ctx context.Context, ref client.BucketRef, o client.UndoOptions) (client.UndoPlan, error) {
+	plan, err := e.Client.PlanUndo(ctx, ref, o)
+	plan.LostDeletions = true
+	return plan, err
+}
+
+func TestUndoNamesTargetsThatItCannotCorrect(t *testing.T) {
+	w := newTheft(t)
+	w.must(w.c.SetTarget(w.as("alice"), w.ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: "mirror"}))
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	r := runWith(evicted{w.c}, "", strings.Fields("undo photos --at before --exact -y")...)
+	if r.code != 255 || !strings.Contains(r.err, "not sent to http://127.0.0.1:1/mirror") {
+		t.Error(r)
+	}
+}
+
+func TestMergeRefusesAForkThatExpires(t *testing.T) {
+	w := newTheft(t)
+	w.set("alice", client.BucketChange{Owner: "alice"}, client.BucketChange{Versioning: "Enabled"})
+	w.must(w.c.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3alice", Bucket: "empty", Owner: "alice", S3: true}))
+	w.put("alice", "a")
+	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
+	w.ozone("sh bucket fork s3v/empty s3v/photos --expires 2h", "", 0)
+	w.ozone("sh bucket undelete s3v/photos --merge", "", 255, "gets no older versions", "a fork that expires")
+}

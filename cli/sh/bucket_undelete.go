@@ -43,6 +43,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			}
 			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, b.History.Full), b.ID
 			u.keepSettings = true
+			u.warnOfOlderVersions(b)
 			return u.confirmAndRestore(ctx)
 		}),
 	}
@@ -53,6 +54,13 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 	f.Uint64Var(&id, "id", 0, "the `id` of the bucket, if several had the name (default: the last one)")
 	cmd.MarkFlagsMutuallyExclusive("as", "merge")
 	return cmd
+}
+
+// warnOfOlderVersions says that only the current versions of a deleted bucket can be merged into another bucket.
+func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
+	if deleted.Versioning != "" {
+		fmt.Fprintf(u.s.Out, "The present bucket gets no older versions. For those, use: %s\n", u.undeleteCommand())
+	}
 }
 
 // firstDeletedAfter returns the bucket that was the first to be deleted after a time, or else the last deleted one.

@@ -118,9 +118,7 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 	case u.bucket.ID != 0:
 		fmt.Fprintln(u.s.Out, "The bucket exists again. It can get the missing objects, but keeps its settings.")
 		u.options.At, u.options.DeletedID = in.Undo.At, in.deleted.ID
-		if in.deleted.Versioning != "" {
-			fmt.Fprintf(u.s.Out, "It gets no older versions. For those, use: %s\n", u.undeleteCommand())
-		}
+		u.warnOfOlderVersions(*in.deleted)
 		return u.confirmAndRestore(ctx)
 	}
 	fmt.Fprintln(u.s.Out, "This brings back the bucket with its settings, and the objects that it had before that.")

@@ -20,7 +20,9 @@ import (
 // outcome is what an undo has done, or would do.
 type outcome struct {
 	preview           bool
-	undone            map[string]uint64 // by UndoStep.Change
+	undone            map[string]uint64 // by UndoStep.Change; without the next two
+	returnedVersions  uint64            // that were deleted by their id
+	removedCopies     uint64            // from another store
 	bytes             uint64            // that came back
 	raced, failed     uint64
 	shortLived, newer client.KeySample
@@ -32,6 +34,10 @@ type outcome struct {
 	before, after     client.Moment // the first and the last change
 	by                string        // whom the history names for them
 
+	uploads      client.KeySample // that stay unfinished
+	lostVersions bool             // see client.UndoPlan
+	staleTargets []string
+
 	settings       uint64 // that were taken back
 	namedSettings  bool
 	settingFailure error // the first one
@@ -39,7 +45,7 @@ type outcome struct {
 
 func (o *outcome) restored() uint64 { return o.undone["deleted"] + o.undone["overwritten"] }
 func (o *outcome) changes() uint64 {
-	return o.restored() + o.undone["created"] + o.undone["unsent"] + o.settings
+	return o.restored() + o.undone["created"] + o.undone["unsent"] + o.returnedVersions + o.removedCopies + o.settings
 }
 
 // count adds the result of a step.
@@ -50,6 +56,10 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	case err != nil:
 		o.failed++
 		o.failure = cmp.Or(o.failure, ozerr.Wrap(ozerr.Internal, err, "%s", cli.OneLine(step.Version.Key)))
+	case step.Noncurrent && !step.Deletes:
+		o.returnedVersions++
+	case step.Noncurrent && !step.Resends:
+		o.removedCopies++
 	default:
 		if o.undone[step.Change()]++; !step.Deletes {
 			o.bytes += uint64(step.Version.Size)
@@ -65,6 +75,7 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 		return result
 	}
 	var running errgroup.Group
+	var last client.UndoPlan
 	o := u.options
 	o.AcceptIncomplete, o.ByAdministrator = true, true
 	for more := true; more; more = len(o.After) > 0 {
@@ -73,6 +84,7 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 			return result
 		}
 		o.After, result.incomplete = plan.Next, result.incomplete || plan.Incomplete
+		last = plan
 		result.shortLived.Add(plan.ShortLived)
 		result.newer.Add(plan.Newer)
 		result.taken.Add(plan.Taken)
@@ -80,7 +92,9 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 		result.relabelled.Add(plan.Relabelled)
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
-	result.err = running.Wait()
+	if result.err = running.Wait(); result.err == nil {
+		result.err = u.findLeftovers(ctx, result, last)
+	}
 	return result
 }
 
@@ -135,28 +149,14 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	if found {
 		u.summarize(o)
 	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count == 0 &&
-		!o.incomplete && !o.namedSettings {
+		!o.incomplete && !o.lostVersions && len(o.staleTargets) == 0 && !o.namedSettings {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
 		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
 			h.Expires.Format(time.RFC3339))
 	}
-	if n := o.shortLived; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Left out as lock files or temporary keys: %s. --all brings them back.\n", sample(n))
-	}
-	if n := o.newer; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Created after that moment and overwritten since, so only a later one helps: %s.\n",
-			sample(n))
-	}
-	if n := o.shared; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Changed by %s and by another user, so only an undo without --by goes back "+
-			"to that moment: %s.\n", u.options.By, sample(n))
-	}
-	if n := o.relabelled; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Check the tags and ACLs of these keys, which have changed since that moment and "+
-			"are not undone: %s.\n", sample(n))
-	}
+	u.nameLeftovers(o)
 	if n := o.taken; n.Count > 0 {
 		fmt.Fprintf(u.s.Out, "Left out, because the new bucket has another object there: %s.\n", sample(n))
 	} else if !found {
@@ -172,7 +172,7 @@ func (u *undo) verdict(o *outcome) error {
 		return ozerr.Wrap(ozerr.CodeOf(o.err), o.err, "the undo is not complete; continue it with %s",
 			u.commandLine(u.options))
 	case o.failure != nil:
-		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", keyCount(o.failed))
+		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", counted(o.failed, "change"))
 	case o.settingFailure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be taken back")
 	case o.taken.Count > 0 && u.command != "": // a merge asks only for the missing keys
@@ -182,6 +182,12 @@ func (u *undo) verdict(o *outcome) error {
 			"Add --by USER to delete those of one user", incompleteText)
 	case o.incomplete:
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
+	case len(o.staleTargets) > 0:
+		return ozerr.New(ozerr.HistoryExpired, "deletions that were not sent to %s were dropped from the history for "+
+			"lack of space", strings.Join(o.staleTargets, " and "))
+	case o.lostVersions:
+		return ozerr.New(ozerr.HistoryExpired,
+			"older versions that were deleted by their id may have been dropped for lack of space")
 	}
 	return nil
 }
@@ -202,6 +208,12 @@ func (u *undo) summarize(o *outcome) {
 	fmt.Fprintf(out, "%s %s (%s): %s deleted, %s overwritten.\n", restored, keyCount(o.restored()),
 		humanize.IBytes(o.bytes), humanize.Comma(int64(o.undone["deleted"])),
 		humanize.Comma(int64(o.undone["overwritten"])))
+	if n := o.returnedVersions; n > 0 {
+		fmt.Fprintf(out, "%s %s that had been deleted by id.\n", restored, counted(n, "version"))
+	}
+	if n := o.removedCopies; n > 0 {
+		fmt.Fprintf(out, "%s %s that had arrived from another store.\n", removed, counted(n, "version"))
+	}
 	if n := o.undone["unsent"]; n > 0 {
 		fmt.Fprintf(out, "The undo also sends %s that replication has missed.\n", counted(n, "deletion"))
 	}

@@ -230,6 +230,23 @@ func TestUndoCanBeTakenBack(t *testing.T) {
 	r.wantPast("on full disks", 1, 1)
 }
 
+// What the undo has removed is short-lived too, and comes first in the history.
+func TestThinningOfShortLivedVersionsSparesWhatAnUndoRemoved(t *testing.T) {
+	r := newRig(t)
+	r.churn("one", 1)
+	r.put("one", "report")
+	index, _ := raftnode.Read(r.node, (*table.Txn).Index)
+	step := &ompb.KeyToRestore{Key: "report", Delete: true, IfGeneration: index}
+	r.change(ompb.New(&ompb.RestoreKeys{Ref: ref("one"), ByAdministrator: true, Keys: []*ompb.KeyToRestore{step}}))
+	r.churn("one", 4)
+	r.space.Capacity, r.space.Free = 400, 400
+	r.wantPast("within the budget", 3, 0)
+	get := &ompb.GetKey{Ref: ref("one"), Key: "report", At: &ompb.At{Point: &ompb.At_Index{Index: index}}}
+	if err := r.read(ompb.New(get)).Error; err != nil {
+		t.Errorf("the report: %v", err)
+	}
+}
+
 func TestShortLivedVersionsGoFirst(t *testing.T) {
 	r := newRigInThePast(t, 3*time.Hour)
 	r.churn("one", 1)

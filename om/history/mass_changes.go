@@ -123,5 +123,6 @@ func isMassChange(tx *table.Txn, b bucket, a *ompb.Accident) bool {
 		return true
 	}
 	// The usage includes noncurrent versions.
-	return info.Versioning != "" && (most > maxCounted || state.CountKeys(tx, b.id, most+1) <= most)
+	return info.Versioning != "" &&
+		(most > maxCounted || table.Keys.Iter(tx, table.U64(b.id)).Count(int(most)+1) <= int(most))
 }

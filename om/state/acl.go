@@ -3,10 +3,12 @@ package state
 import (
 	"errors"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -21,9 +23,8 @@ func checkACL(a *ompb.ACL) error {
 		return ozerr.New(ozerr.InvalidArgument, "%d grants exceed the limit of %d", len(a.Grants), maxGrants)
 	}
 	for _, g := range a.GetGrants() {
-		if proto.Size(g) > maxGrant {
-			return ozerr.New(ozerr.InvalidArgument, "grant of %d bytes exceeds the limit of %d",
-				proto.Size(g), maxGrant)
+		if err := checkSize("grant", proto.Size(g), maxGrant); err != nil {
+			return err
 		}
 		switch g.Permission {
 		case "FULL_CONTROL", "READ", "WRITE", "READ_ACP", "WRITE_ACP":
@@ -40,7 +41,7 @@ func (c *call) setKeyACL(b *ompb.BucketInfo, r *ompb.SetKeyACL) (*ompb.Response,
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(checkCondition(&ompb.Condition{IfGeneration: r.IfGeneration}, v),
+	if err := errors.Join(precondition.Check(&ompb.Condition{IfGeneration: r.IfGeneration}, v),
 		checkACL(r.Acl)); err != nil {
 		return nil, err
 	}

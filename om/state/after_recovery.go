@@ -33,11 +33,7 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 			r.Id, Recovery(c.tx))
 	}
 	table.IDs.Put(c.tx, []byte(recoveryRow), table.U64(r.Id))
-	for _, kind := range reservedIDs() {
-		// The ids of an earlier recovery may begin at a later time, if a clock was wrong.
-		c.nextIDs(kind, unknownIDs)
-	}
-	c.raiseIDs(r.Id)
+	c.raiseIDs(unknownIDs, r.Id) // the ids of an earlier recovery may begin at a later time, if a clock was wrong
 	c.doubtTargets()
 	var preserve []*ompb.ContainerInfo
 	for _, m := range table.Containers.Scan(c.tx, nil, nil) {

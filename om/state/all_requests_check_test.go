@@ -122,7 +122,7 @@ func (t *trial) checkOrder(want *expectedBucket, got *bucketView, key string) {
 
 // acceptUndo adds to the expectation what an undo has done to the keys that it names. It may add only what these keys
 // have had, and must bring back what it has acknowledged. With versioning, it may remove nothing but delete markers,
-// and the unlocked copies from another store that its steps name.
+// and the unlocked copies from another store that its steps name. A version may get its former id back.
 func (t *trial) acceptUndo(want *expectedBucket, before, got *bucketView) {
 	sources := map[string][]*ompb.KeyInfo{}
 	for _, step := range want.restores {
@@ -130,7 +130,10 @@ func (t *trial) acceptUndo(want *expectedBucket, before, got *bucketView) {
 	}
 	for key, named := range sources {
 		kept := slices.DeleteFunc(want.versions[key], func(v *seenVersion) bool {
-			return v.DeleteMarker || got.info.Versioning == ""
+			hasFormerID := func(now *seenVersion) bool {
+				return v.FormerId != "" && now.VersionId == v.FormerId && sameVersion(now.KeyInfo, v.KeyInfo) && sameForClients(now.KeyInfo, v.KeyInfo)
+			}
+			return v.DeleteMarker || got.info.Versioning == "" || slices.ContainsFunc(got.versions[key], hasFormerID)
 		})
 		want.versions[key] = kept
 		sources := append(slices.Clone(named), before.currentObjects()[key]) // it may be repeated above a returning version

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
 )
 
 // appendKey adds the blocks of r to the current version of a key, which stays the same otherwise. As
@@ -15,7 +17,7 @@ import (
 // object. The response is nil if the key does not exist and r may create it.
 func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
 	old := c.briefCurrent(b, r.Key)
-	if err := checkCondition(r.Condition, old); err != nil {
+	if err := precondition.Check(r.Condition, old); err != nil {
 		return nil, err
 	}
 	if err := checkAppend(b, old, r); err != nil || old == nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -15,9 +16,9 @@ type call struct {
 	index uint64 // of the raft entry; 0 for reads
 	req   *ompb.Request
 
-	notified notified
-	moved    int    // blocks that this request, or this key of DeleteKeys, has moved; see reserveMoves
-	freed    uint64 // bytes of the blocks that this request has freed
+	notified *notification.Config // of the bucket that the request changes; nil until emit needs it
+	moved    int                  // blocks that this request, or this key of DeleteKeys, has moved; see reserveMoves
+	freed    uint64               // bytes of the blocks that this request has freed
 }
 
 // now returns the date of the request, for rows. Use earliest to decide whether a period has

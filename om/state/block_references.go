@@ -108,7 +108,10 @@ func (c *call) restoreReference(ref reference, b *commonpb.Block) {
 // removeReference removes ref from the blocks, except those in keep. Blocks without references
 // are deleted.
 func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
-	kept := blockSet(keep)
+	kept := make(map[blockID]bool, len(keep))
+	for _, b := range keep {
+		kept[idOf(b)] = true
+	}
 	for _, b := range uniqueBlocks(bs) {
 		id := idOf(b)
 		row := append(id.row(), ref...)
@@ -139,14 +142,6 @@ func (c *call) moveReferences(from, to reference, bs []*commonpb.Block) {
 			c.addReference(to, []*commonpb.Block{b})
 		}
 	}
-}
-
-func blockSet(bs []*commonpb.Block) map[blockID]bool {
-	set := make(map[blockID]bool, len(bs))
-	for _, b := range bs {
-		set[idOf(b)] = true
-	}
-	return set
 }
 
 // releaseBlocks deletes blocks that were never committed. They get the same rows as other

@@ -96,9 +96,7 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		b.Versioning, b.ObjectLock = enabled, &ompb.ObjectLock{}
 	}
 	for _, d := range r.Documents {
-		if err := c.setDocument(b, d); err != nil { // cannot happen after checkCreateBucket
-			return nil, err
-		}
+		c.putDocument(b, d)
 	}
 	c.addBucket(v, b)
 	return bucketResponse(b), nil
@@ -208,10 +206,7 @@ func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Res
 func HasBuckets(tx *table.Txn) bool { return holdsAny(table.Buckets.Iter(tx, nil)) }
 
 // holdsAny reports whether an iterator has a row, and closes it.
-func holdsAny(it *table.Iter) bool {
-	defer it.Close()
-	return it.Seek(nil)
-}
+func holdsAny(it *table.Iter) bool { return it.Count(1) > 0 }
 
 func (c *call) getBucket(b *ompb.BucketInfo, _ *ompb.GetBucket) (*ompb.Response, error) {
 	b.Usage, b.History = c.usage(bucketUsage(b)), c.historyInfo(b)
@@ -270,7 +265,7 @@ func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 	}
 	field, _ := proto.Marshal(&ompb.BucketInfo{Owner: r.Owner}) // after an error, all rows match
 	var found []string
-	for key, row := range table.Raw(table.Buckets).Scan(c.tx, nil, nil) {
+	for key, row := range table.Buckets.Raw.Scan(c.tx, nil, nil) {
 		if volume, name, _ := bytes.Cut(key, []byte{0}); bytes.Contains(row, field) && string(name) >= rest &&
 			bytes.HasPrefix(name, []byte(r.Prefix)) {
 			found = append(found, string(name)+"\x00"+string(volume))

@@ -10,9 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// documentKinds are the kinds of documents that setDocument accepts. The kinds "website" and
-// "logging" have changes of their own, because earlier versions of om would refuse them here.
-var documentKinds = []string{"policy", "cors", "lifecycle", "tagging", "notification"}
+// documentKinds are the kinds of documents that SetBucket and CreateBucket accept.
+var documentKinds = []string{"policy", "cors", "lifecycle", "tagging", "notification", "website", "logging"}
 
 // maxDocument is the maximum size of a document, which is one row. AWS's limits are lower: a
 // policy of 20 KiB, CORS rules of 64 KiB, 1000 lifecycle rules. In the history, the row has rules of replication too.
@@ -34,33 +33,19 @@ func checkDocumentSize(d *ompb.BucketDocument) error {
 	for name, id := range d.GetPrincipals() {
 		n += len(name) + len(id) + 8 // bytes around them
 	}
-	if n > maxDocument {
-		return ozerr.New(ozerr.InvalidArgument, "document of %d bytes exceeds the limit of %d", n, maxDocument)
-	}
-	return nil
-}
-
-// setDocument is putDocument for a document whose format om checks.
-func (c *call) setDocument(b *ompb.BucketInfo, d *ompb.BucketDocument) error {
-	if err := checkDocument(d); err != nil {
-		return err
-	}
-	return c.putDocument(b, d)
+	return checkSize("document", n, maxDocument)
 }
 
 // putDocument replaces a document of the bucket, or removes it if there is no content. The
 // bucket's row holds the raft index of the document's last change, so that gateways can tell
-// whether a parsed document is still current.
-func (c *call) putDocument(b *ompb.BucketInfo, d *ompb.BucketDocument) error {
-	if err := checkDocumentSize(d); err != nil {
-		return err
-	}
+// whether a parsed document is still current. The size of the document must have been checked.
+func (c *call) putDocument(b *ompb.BucketInfo, d *ompb.BucketDocument) {
 	kind := d.Kind
 	row := table.DocumentKey(b.Id, kind)
 	if len(d.Content) == 0 {
 		table.Documents.Delete(c.tx, row)
 		delete(b.Documents, kind)
-		return nil
+		return
 	}
 	table.Documents.Put(c.tx, row, &ompb.BucketDocument{
 		Kind:       kind,
@@ -72,7 +57,6 @@ func (c *call) putDocument(b *ompb.BucketInfo, d *ompb.BucketDocument) error {
 		b.Documents = map[string]uint64{}
 	}
 	b.Documents[kind] = c.index
-	return nil
 }
 
 func (c *call) getBucketDocument(r *ompb.GetBucketDocument) (*ompb.Response, error) {

@@ -55,11 +55,11 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 		}
 		return checkShort(b.Encryption.GetAlgorithm(), b.Encryption.GetKeyId())
 	case *ompb.SetBucket_Document:
-		return c.setDocument(b, change.Document)
-	case *ompb.SetBucket_Website:
-		return c.putDocument(b, &ompb.BucketDocument{Kind: "website", Content: change.Website})
-	case *ompb.SetBucket_Logging:
-		return c.putDocument(b, &ompb.BucketDocument{Kind: "logging", Content: change.Logging})
+		if err := checkDocument(change.Document); err != nil {
+			return err
+		}
+		c.putDocument(b, change.Document)
+		return nil
 	case *ompb.SetBucket_ReplicationConfig:
 		b.Replication, b.Scheme = change.ReplicationConfig.GetReplication(), change.ReplicationConfig.GetScheme()
 		return errors.Join(checkReplication(b.Replication), checkScheme(b.Scheme))

@@ -32,7 +32,7 @@ func TestDocuments(t *testing.T) {
 	m := testMachine(t)
 	m.wants(getDocument("bkt", "policy"), ozerr.DocumentNotFound)
 	m.must(putDocument("bkt", "policy", ""))
-	m.wants(putDocument("bkt", "website", "x"), ozerr.InvalidArgument)
+	m.wants(putDocument("bkt", replicationDocument, "x"), ozerr.InvalidArgument)
 	m.wants(putDocument("bkt", "policy", strings.Repeat("x", maxDocument+1)), ozerr.InvalidArgument)
 	m.must(putDocument("bkt", "policy", "one"))
 	first := m.index
@@ -48,11 +48,8 @@ func TestDocuments(t *testing.T) {
 		t.Errorf("%v", b.Documents)
 	}
 	m.wants(getDocument("bkt", "policy"), ozerr.DocumentNotFound)
-	for kind, change := range map[string]*ompb.SetBucket{
-		"website": {Ref: ref("bkt"), Change: &ompb.SetBucket_Website{Website: []byte("w")}},
-		"logging": {Ref: ref("bkt"), Change: &ompb.SetBucket_Logging{Logging: []byte("l")}},
-	} {
-		m.must(&ompb.Request{Op: &ompb.Request_SetBucket{SetBucket: change}})
+	for _, kind := range []string{"website", "logging"} {
+		m.must(putDocument("bkt", kind, "x"))
 		m.must(getDocument("bkt", kind))
 	}
 	m.must(deleteBucket(ref("bkt")))

@@ -21,6 +21,7 @@ type edit struct {
 	appended *ompb.KeyInfo // blocks and parts that a change in place adds
 	bypass   bool          // the caller may bypass a GOVERNANCE retention
 	prepaid  amount        // the share of new that the usage counts already, as parts of an upload
+	lockedBy *ompb.Author  // who has chosen the first locks of new, by creating its upload; nil: the caller
 	event    string        // the notification about the edit; "": none
 }
 
@@ -156,7 +157,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	if v.Serial != 0 { // an undo puts it back
 		return
 	}
-	c.noteFirstLocks(b, v)
+	c.noteFirstLocks(b, v, e.lockedBy)
 	v.Serial, v.Generation = c.nextIDs("version", 1), c.index
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {

@@ -117,7 +117,7 @@ func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// writeInPlace writes a version that has got new tags, a new ACL, a new lock or an append.
+// writeInPlace writes a version that has got new tags, a new ACL, a new lock, its former id or an append.
 func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	rows, row := rowOf(b, e.old)
 	if e.appended != nil {
@@ -132,6 +132,10 @@ func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	if c.snapshotsLoseTags(b, e) {
 		c.addCopy(b, e.key(), &ompb.Removal{CurrentSince: e.old.CurrentSince, Retagged: true})
 		e.new.CurrentSince = c.index
+	}
+	if e.old.VersionId != e.new.VersionId && !isCurrent(e.old) {
+		c.unindexVersionID(b, e.old)
+		c.indexVersionID(b, e.new)
 	}
 	rows.Change(c.tx, row, e.new)
 	c.changeCopies(b, e.new)

@@ -15,12 +15,12 @@ func keyResponse(b *ompb.BucketInfo, k *ompb.KeyInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Bucket: briefBucket(b), Key: brief(k)}}}
 }
 
-// changeKey makes one edit, and returns the response with its new version.
-func (c *call) changeKey(b *ompb.BucketInfo, why cause, e edit) (*ompb.Response, error) {
-	if err := c.change(b, why, e); err != nil {
+// changeKey makes edits, and returns the response with the new version of the first one.
+func (c *call) changeKey(b *ompb.BucketInfo, why cause, edits ...edit) (*ompb.Response, error) {
+	if err := c.change(b, why, edits...); err != nil {
 		return nil, err
 	}
-	return keyResponse(b, e.new), nil
+	return keyResponse(b, edits[0].new), nil
 }
 
 // briefBucket returns b without its ACL, to keep stored responses small.
@@ -55,21 +55,17 @@ func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), false); err != nil {
 		return nil, err
 	}
+	if err := c.checkProtection(b, r.Acl, r.Retention, r.LegalHold); err != nil {
+		return nil, err
+	}
 	k := &ompb.KeyInfo{
 		Key: r.Key, Size: r.Size, Etag: r.Etag, Owner: cmp.Or(r.Acl.GetOwner(), c.req.User), Meta: r.Meta,
 		Checksums: r.Checksums, Blocks: r.Blocks, Replication: r.Replication, Encryption: r.Encryption,
 		Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
 	}
-	if err := checkProtection(b, k, c.earliest()); err != nil {
-		return nil, err
-	}
-	w := write{
+	return c.writeVersion(b, write{
 		version: k, condition: r.Condition, original: original{r.VersionId, r.ModifiedNs}, event: createdEvent(r),
-	}
-	if err := c.writeVersion(b, w); err != nil {
-		return nil, err
-	}
-	return keyResponse(b, k), nil
+	})
 }
 
 func createdEvent(r *ompb.CommitKey) string {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
@@ -37,7 +36,7 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if err != nil {
 		return nil, err
 	}
-	if err := checkListedChecksums(u.info, r.Parts); err != nil {
+	if err := partsums.CheckListed(u.info, r.Parts); err != nil {
 		return nil, err
 	}
 	k, err := assemble(u, r, listed)
@@ -47,9 +46,9 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if err := c.reserveMoves(blocks - len(k.Blocks)); err != nil { // those of the parts that are not listed
 		return nil, err
 	}
-	err = c.writeVersion(b, write{
+	response, err := c.writeVersion(b, write{
 		version: k, condition: r.Condition, original: original{u.info.VersionId, r.ModifiedNs},
-		prepaid: sizeOfParts(stored), event: notification.CreatedMultipart,
+		prepaid: sizeOfParts(stored), lockedBy: u.info.CreatedBy, event: notification.CreatedMultipart,
 	})
 	if err != nil {
 		return nil, err
@@ -58,10 +57,9 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	c.keepCompleted(u.row(), &ompb.UploadInfo{
 		InitiatedNs:     u.info.InitiatedNs,
 		CompletedDigest: partListDigest(r.Parts),
-		CompletedEtag:   k.Etag,
-		CompletedKey:    brief(k),
+		CompletedKey:    response.GetKey().Key,
 	})
-	return keyResponse(b, k), nil
+	return response, nil
 }
 
 // checkPartList checks that there are parts and that their numbers ascend.
@@ -75,22 +73,6 @@ func checkPartList(parts []*ompb.Part) error {
 			return ozerr.New(ozerr.InvalidPartOrder, "part %d comes after part %d", p.Number, last)
 		}
 		last = p.Number
-	}
-	return nil
-}
-
-// checkListedChecksums checks that the request repeats the checksum of every part, which AWS
-// requires for composite checksums.
-func checkListedChecksums(u *ompb.UploadInfo, listed []*ompb.Part) error {
-	if u.ChecksumAlgorithm == "" || partsums.TypeOrDefault(u.ChecksumAlgorithm, u.ChecksumType) != partsums.Composite {
-		return nil
-	}
-	for _, p := range listed {
-		if partsums.Value(p.Checksums, u.ChecksumAlgorithm) == "" {
-			return ozerr.New(ozerr.InvalidRequest, "The upload was created using a %s checksum. The "+
-				"complete request must include the checksum for each part. It was missing for part %d in the request.",
-				strings.ToLower(u.ChecksumAlgorithm), p.Number)
-		}
 	}
 	return nil
 }

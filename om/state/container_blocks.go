@@ -45,11 +45,7 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 // maxContainerBlocks is the maximum and default page size of ListContainerBlocks.
 const maxContainerBlocks = 10_000
 
-func (c *call) listContainerBlocks(r *ompb.ListContainerBlocks) (*ompb.Response, error) {
-	m := Container(c.tx, r.Container)
-	if m == nil {
-		return nil, noContainer(r.Container)
-	}
+func (c *call) listContainerBlocks(m *ompb.ContainerInfo, r *ompb.ListContainerBlocks) (*ompb.Response, error) {
 	list, limit := &ompb.ContainerBlocks{
 		Container: m,
 	}, int(cmp.Or(min(r.Limit, maxContainerBlocks), maxContainerBlocks))

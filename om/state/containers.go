@@ -6,6 +6,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -21,11 +22,7 @@ func noContainer(id uint64) error {
 	return ozerr.New(ozerr.ContainerNotFound, "container %d does not exist", id)
 }
 
-func (c *call) getContainer(r *ompb.GetContainer) (*ompb.Response, error) {
-	m := Container(c.tx, r.Container)
-	if m == nil {
-		return nil, noContainer(r.Container)
-	}
+func (c *call) getContainer(m *ompb.ContainerInfo, _ *ompb.GetContainer) (*ompb.Response, error) {
 	return containerResponse(m), nil
 }
 
@@ -37,10 +34,7 @@ func (c *call) createContainer(r *ompb.CreateContainer) (*ompb.Response, error) 
 	if err := errors.Join(checkReplication(r.Replication), checkScheme(r.Scheme)); err != nil {
 		return nil, err
 	}
-	if err := checkEncoding(r.Encoding, len(r.Nodes)); err != nil {
-		return nil, err
-	}
-	if err := c.checkNodes(r.Nodes); err != nil {
+	if err := c.checkNodes(r.Encoding, r.Nodes); err != nil {
 		return nil, err
 	}
 	m := &ompb.ContainerInfo{
@@ -52,8 +46,8 @@ func (c *call) createContainer(r *ompb.CreateContainer) (*ompb.Response, error) 
 	return containerResponse(m), nil
 }
 
-// checkNodes refuses nodes that are not registered, or given twice.
-func (c *call) checkNodes(ids []string) error {
+// checkNodes refuses nodes that are not registered, are given twice, or do not suit the encoding.
+func (c *call) checkNodes(e *commonpb.Encoding, ids []string) error {
 	seen := map[string]bool{}
 	for _, id := range ids {
 		if seen[id] || !table.Nodes.Has(c.tx, []byte(id)) {
@@ -61,16 +55,12 @@ func (c *call) checkNodes(ids []string) error {
 		}
 		seen[id] = true
 	}
-	return nil
+	return checkEncoding(e, len(ids))
 }
 
 // setContainerState moves a container to a later state. A request for an earlier or the same
 // state changes nothing and succeeds, because several nodes can report the same event.
-func (c *call) setContainerState(r *ompb.SetContainerState) (*ompb.Response, error) {
-	m := Container(c.tx, r.Container)
-	if m == nil {
-		return nil, noContainer(r.Container)
-	}
+func (c *call) setContainerState(m *ompb.ContainerInfo, r *ompb.SetContainerState) (*ompb.Response, error) {
 	if _, ok := dnpb.ContainerState_name[int32(r.State)]; !ok || r.State == 0 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "unknown container state %d", r.State)
 	}
@@ -84,19 +74,10 @@ func (c *call) setContainerState(r *ompb.SetContainerState) (*ompb.Response, err
 // stage returns the order of container states. A quasi-closed container can still become closed,
 // once its replicas agree.
 func stage(state dnpb.ContainerState) int {
-	switch state {
-	case dnpb.ContainerState_OPEN:
-		return 1
-	case dnpb.ContainerState_CLOSING:
-		return 2
-	case dnpb.ContainerState_QUASI_CLOSED:
-		return 3
-	case dnpb.ContainerState_CLOSED:
-		return 4
-	case dnpb.ContainerState_UNHEALTHY:
-		return 5
-	}
-	return 0
+	return slices.Index([]dnpb.ContainerState{
+		dnpb.ContainerState_OPEN, dnpb.ContainerState_CLOSING, dnpb.ContainerState_QUASI_CLOSED,
+		dnpb.ContainerState_CLOSED, dnpb.ContainerState_UNHEALTHY,
+	}, state)
 }
 
 func (c *call) listContainers(r *ompb.ListContainers) (*ompb.Response, error) {
@@ -111,11 +92,7 @@ const maxReplicas = 64
 
 // setContainerReplicas changes the nodes of a container. A new node is added only when it has a
 // complete replica.
-func (c *call) setContainerReplicas(r *ompb.SetContainerReplicas) (*ompb.Response, error) {
-	m := Container(c.tx, r.Container)
-	if m == nil {
-		return nil, noContainer(r.Container)
-	}
+func (c *call) setContainerReplicas(m *ompb.ContainerInfo, r *ompb.SetContainerReplicas) (*ompb.Response, error) {
 	if m.Encoding != nil {
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d is encoded and has no replicas", r.Container)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -19,11 +20,11 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	src, err := c.copySource(from, r)
+	src, err := c.objectAt(from, r.SourceKey, r.SourceVersionId, r.SourceAt)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkCondition(r.SourceCondition, src); err != nil {
+	if err := precondition.Check(r.SourceCondition, src); err != nil {
 		return nil, err
 	}
 	encryption, err := copiedEncryption(to, r, src.Encryption)
@@ -48,30 +49,19 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if len(r.Checksums) > 0 {
 		k.Checksums = r.Checksums
 	}
-	err = errors.Join(checkDigests(k.Etag, k.Checksums), checkMeta(k.Meta), checkProtection(to, k, c.earliest()))
+	err = errors.Join(checkDigests(k.Etag, k.Checksums), checkMeta(k.Meta),
+		c.checkProtection(to, r.Acl, r.Retention, r.LegalHold))
 	if err != nil {
 		return nil, err
 	}
 	if from.Id == to.Id && r.SourceKey == r.Key { // a change of a file's mode must not end the protection of its bytes
 		k.WrittenIndex, k.WrittenNs = src.WrittenIndex, src.WrittenNs
 	}
-	w := write{version: k, condition: r.Condition, event: notification.CreatedCopy}
-	if err := c.writeVersion(to, w); err != nil {
-		return nil, err
-	}
-	response := keyResponse(to, k)
-	if from.Versioning != "" {
+	response, err := c.writeVersion(to, write{version: k, condition: r.Condition, event: notification.CreatedCopy})
+	if err == nil && from.Versioning != "" {
 		response.GetKey().SourceVersionId = versionName(src)
 	}
-	return response, nil
-}
-
-// copySource returns the version that a request copies.
-func (c *call) copySource(b *ompb.BucketInfo, r *ompb.CopyKey) (*ompb.KeyInfo, error) {
-	if r.SourceAt == nil {
-		return c.existingObject(b, r.SourceKey, r.SourceVersionId)
-	}
-	return c.objectAt(b, r.SourceKey, r.SourceVersionId, r.SourceAt)
+	return response, err
 }
 
 // copiedMeta returns the source's metadata with the replacements from the request. As in AWS,

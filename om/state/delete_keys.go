@@ -5,22 +5,20 @@ import (
 	"errors"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // deleteKeys deletes one key after the other. Once the raft entry has reached MaxMoved, this key
 // and all following ones get UNAVAILABLE; if it is the first key, the whole request does.
-func (c *call) deleteKeys(r *ompb.DeleteKeys) (*ompb.Response, error) {
+func (c *call) deleteKeys(b *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to delete exceed the limit of 1000", len(r.Keys))
 	}
-	b, err := c.bucket(r.Ref, r.ExpectedOwner)
-	if err != nil {
-		return nil, err
-	}
+	var err error
 	out := &ompb.DeleteResults{}
 	for _, d := range r.Keys {
-		result := &ompb.DeleteResult{Key: d.Key}
+		result := &ompb.DeleteResult{}
 		c.moved = 0
 		switch {
 		case errors.Is(err, ozerr.Unavailable): // do not even read the remaining keys
@@ -49,7 +47,7 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 	}
 	cur, why := c.current(b, d.Key), c.cause()
 	r.Existed = cur != nil
-	if err := cmp.Or(checkKey(d.Key), checkCondition(d.Condition, cur), checkSerial(d, cur)); err != nil {
+	if err := cmp.Or(checkKey(d.Key), precondition.Check(d.Condition, cur), checkSerial(d, cur)); err != nil {
 		return err
 	}
 	switch {
@@ -64,7 +62,7 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 	marker := c.newMarker(d.Key)
 	// No client has written the marker that a lifecycle rule puts over a copy, so an import may remove it.
 	marker.Imported = why == byLifecycle && cur.GetImported()
-	err := c.writeVersion(b, write{
+	_, err := c.writeVersion(b, write{
 		version: marker, condition: d.Condition, original: original{d.MarkerId, d.ModifiedNs},
 		event: why.deletionEvent(true),
 	})
@@ -85,7 +83,7 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 	}
 	v := c.find(b, d.Key, d.VersionId)
 	r.Existed = v != nil
-	if err := checkCondition(d.Condition, v); err != nil {
+	if err := precondition.Check(d.Condition, v); err != nil {
 		return err
 	}
 	if v == nil {

@@ -12,20 +12,14 @@ import (
 // setContainerShards makes shards the content of a container, or replicas if the request has no encoding.
 // They replace what the container had on the nodes that the request names, and must be complete. From then
 // on the container has three replicas whenever it is not encoded.
-func (c *call) setContainerShards(r *ompb.SetContainerShards) (*ompb.Response, error) {
-	m := Container(c.tx, r.Container)
+func (c *call) setContainerShards(m *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
 	switch {
-	case m == nil:
-		return nil, noContainer(r.Container)
 	case stage(m.State) < stage(dnpb.ContainerState_QUASI_CLOSED) && r.Encoding != nil:
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d may get further blocks", r.Container)
 	case !slices.Equal(r.Replaces, m.Nodes):
 		return nil, ozerr.New(ozerr.InvalidRequest, "the nodes of container %d have changed", r.Container)
 	}
-	if err := checkEncoding(r.Encoding, len(r.Nodes)); err != nil {
-		return nil, err
-	}
-	if err := c.checkNodes(r.Nodes); err != nil {
+	if err := c.checkNodes(r.Encoding, r.Nodes); err != nil {
 		return nil, err
 	}
 	m.Encoding, m.Nodes, m.Replication = r.Encoding, r.Nodes, ompb.ReplicationThree

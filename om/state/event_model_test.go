@@ -77,16 +77,16 @@ func (h *eventHistory) delete() {
 		}
 	}
 	versioned := h.versioned()
-	for _, r := range h.m.must(req).GetDeletes().Results {
+	for i, r := range h.m.must(req).GetDeletes().Results {
 		id := ""
 		if versioned {
 			id = r.VersionId
 		}
 		switch {
 		case r.MarkerAdded:
-			h.expect(group+"DeleteMarkerCreated", r.Key, id)
+			h.expect(group+"DeleteMarkerCreated", req.GetDeleteKeys().Keys[i].Key, id)
 		case r.Existed:
-			h.expect(group+"Delete", r.Key, id)
+			h.expect(group+"Delete", req.GetDeleteKeys().Keys[i].Key, id)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"math"
 	"slices"
@@ -85,7 +84,7 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 		return nil
 	}
 	v.Owner, v.Writer, v.AddedBy, v.ByUndo, v.Acl, v.VersionId = b.Owner, "", "", false, nil, ""
-	v.AddedIndex, v.CurrentSince = b.Fork.CreatedIndex, b.Fork.CreatedIndex
+	v.AddedIndex, v.CurrentSince, v.FormerId = b.Fork.CreatedIndex, b.Fork.CreatedIndex, ""
 	v.SetLocks(nil)
 	if v.Meta != nil && b.Fork.Filter.GetNoTags() {
 		v.Meta.Tags = nil
@@ -119,20 +118,15 @@ func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
 	if err != nil || b.Fork == nil {
 		return bucketResponse(b), err
 	}
-	f, from := b.Fork, b.Fork.CopiedTo
-	complete := c.copyPage(b, page(r.Limit))
-	var passed [][]byte
-	for row := range table.Inherited.Scan(c.tx, table.U64(b.Id), table.ObjectKey(b.Id, from)) {
-		if !complete && string(row[8:]) > f.CopiedTo {
-			break
-		}
-		passed = append(passed, bytes.Clone(row))
-	}
-	for _, row := range passed {
-		table.Inherited.Delete(c.tx, row)
-	}
-	if complete {
+	from := table.ObjectKey(b.Id, b.Fork.CopiedTo)
+	end := table.U64(b.Id + 1)
+	if c.copyPage(b, page(r.Limit)) {
 		c.endFork(b)
+	} else {
+		end = table.ObjectKey(b.Id, afterName(b.Fork.CopiedTo))
+	}
+	for _, row := range rowsBefore(table.Inherited.Scan(c.tx, table.U64(b.Id), from), end, math.MaxInt) {
+		table.Inherited.Delete(c.tx, row)
 	}
 	c.putBucket(b)
 	return bucketResponse(b), nil

@@ -20,7 +20,7 @@ var changes = newHandlers(
 
 	// Keys
 	inSharedBucket((*call).commitKey),
-	handle((*call).deleteKeys),
+	inBucket((*call).deleteKeys),
 	handle((*call).copyKey),
 	inBucket((*call).renameKey),
 	inBucket((*call).setKeyTags),
@@ -62,9 +62,9 @@ var changes = newHandlers(
 	handle((*call).releaseBlocks),
 	handle((*call).forgetDeletedBlocks),
 	handle((*call).createContainer),
-	handle((*call).setContainerState),
-	handle((*call).setContainerReplicas),
-	handle((*call).setContainerShards),
+	inContainer((*call).setContainerState),
+	inContainer((*call).setContainerReplicas),
+	inContainer((*call).setContainerShards),
 	handle((*call).fenceContainers),
 	handle((*call).forgetContainers),
 	handle((*call).setMissingBlocks),
@@ -121,9 +121,9 @@ var reads = newHandlers(
 	handle((*call).getIAM),
 
 	// Containers and datanodes
-	handle((*call).getContainer),
+	inContainer((*call).getContainer),
 	handle((*call).listContainers),
-	handle((*call).listContainerBlocks),
+	inContainer((*call).listContainerBlocks),
 	handle((*call).listNodes),
 )
 
@@ -200,5 +200,16 @@ func inUpload[R uploadRequest](f func(*call, *upload, R) (*ompb.Response, error)
 			return nil, noUpload(r.GetUploadId())
 		}
 		return f(c, u, r)
+	})
+}
+
+// inContainer returns the handler that calls f with the container that the request names.
+func inContainer[R interface{ GetContainer() uint64 }](
+	f func(*call, *ompb.ContainerInfo, R) (*ompb.Response, error)) handler {
+	return handle(func(c *call, r R) (*ompb.Response, error) {
+		if m := Container(c.tx, r.GetContainer()); m != nil {
+			return f(c, m, r)
+		}
+		return nil, noContainer(r.GetContainer())
 	})
 }

@@ -18,10 +18,7 @@ const Guarded = 24 * time.Hour
 
 // clusterHistory returns what the histories of all buckets share. Change it only if a Put follows.
 func (c *call) clusterHistory() *ompb.ClusterHistory {
-	if all := table.ClusterHistory.Get(c.tx, nil); all != nil {
-		return all
-	}
-	return &ompb.ClusterHistory{}
+	return table.ClusterHistory.GetOrEmpty(c.tx, nil)
 }
 
 func (c *call) configureHistory(r *ompb.ConfigureHistory) (*ompb.Response, error) {
@@ -65,7 +62,7 @@ func AddsToUndoWindow(tx *table.Txn, req *ompb.Request) bool {
 	}
 	c := &call{tx: tx, req: req}
 	b, err := c.sharedBucket(ref, "")
-	return err == nil && Window(c.clusterHistory(), c.history(b)) > 0
+	return err == nil && c.windowOpen(c.history(b))
 }
 
 // keepsHistory reports whether a version that is removed now can become a past version.
@@ -107,7 +104,7 @@ func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
 	}
 	if h.Deleted != nil {
 		info.DeletedNs, info.DeletedBy = h.DeletedNs, h.DeletedBy
-		info.EmptiedIndex, info.EmptiedNs = max(h.EmptiedIndex, h.OldestIndex), cmp.Or(h.EmptiedNs, h.DeletedNs)
+		info.EmptiedIndex = max(h.EmptiedIndex, h.OldestIndex)
 	}
 	return info
 }

@@ -164,7 +164,7 @@ func (h *history) deleteKeys() {
 	resp := h.send(req, h.expect(name, ""))
 	for i, r := range resp.GetDeletes().GetResults() {
 		w := want[i]
-		if r.Key != op.Keys[i].Key || r.Existed != w.Existed || r.DeleteMarker != w.DeleteMarker || r.MarkerAdded != w.MarkerAdded ||
+		if r.Existed != w.Existed || r.DeleteMarker != w.DeleteMarker || r.MarkerAdded != w.MarkerAdded ||
 			r.GetError().GetCode() != w.GetError().GetCode() || !r.MarkerAdded && r.VersionId != w.VersionId {
 			h.Fatalf("delete %v: %v, want %v", op.Keys[i], r, w)
 		}

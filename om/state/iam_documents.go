@@ -24,17 +24,9 @@ const (
 // userDocument is the start of the names of users' documents.
 const userDocument = "user/"
 
-func iamHead(tx *table.Txn) *ompb.IAMHead {
-	if head := table.IAMHead.Get(tx, nil); head != nil {
-		return head
-	}
-	return &ompb.IAMHead{}
-}
-
 // changeIAM replaces and deletes documents, if IAM is still at the expected version.
 func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
-	head := iamHead(c.tx)
-	if head.Version != r.IfVersion {
+	if head := table.IAMHead.GetOrEmpty(c.tx, nil); head.Version != r.IfVersion {
 		return nil, ozerr.New(ozerr.PreconditionFailed, "IAM is at version %d, not %d", head.Version, r.IfVersion)
 	}
 	documents := proto.CloneOf(r).Documents
@@ -42,11 +34,11 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 		return nil, err
 	}
 	c.keepSecrets(documents)
-	c.nextIAM(head)
+	head := c.nextIAM()
 	for _, d := range documents { // deletions first, so that a renamed user can keep its access keys
 		if len(d.Content) == 0 {
 			c.deleteIAM(head, d.Name)
-			if u := c.userOfDocument(d.Name); u != nil {
+			if u := userOfDocument(c.tx, d.Name); u != nil {
 				c.removeUser(u)
 			}
 		}
@@ -56,7 +48,6 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 			c.putIAM(head, d)
 		}
 	}
-	table.IAMHead.Put(c.tx, nil, head)
 	return &ompb.Response{Result: &ompb.Response_Iam{Iam: &ompb.IAMState{Version: head.Version}}}, nil
 }
 
@@ -67,17 +58,19 @@ func ChangesOnlyRights(tx *table.Txn, req *ompb.Request) bool {
 	}
 	adds := func(d *ompb.IAMDocument) bool {
 		old := table.IAM.Get(tx, []byte(d.GetName()))
-		isUser := strings.HasPrefix(d.GetName(), userDocument) &&
-			table.Users.Has(tx, []byte(d.Name[len(userDocument):]))
+		isUser := userOfDocument(tx, d.GetName()) != nil
 		return (old == nil && !isUser && len(d.GetContent()) > 0) || len(d.GetKeys()) > len(old.GetKeys())
 	}
 	return req.GetChangeIam() != nil && !slices.ContainsFunc(req.GetChangeIam().Documents, adds)
 }
 
-// nextIAM increases the version of IAM. Versions are times, so a restored backup does not reuse
-// versions that gateways have seen.
-func (c *call) nextIAM(head *ompb.IAMHead) {
+// nextIAM increases the version of IAM, and returns the head, which the transaction stores when it commits. Versions
+// are times, so a restored backup does not reuse versions that gateways have seen.
+func (c *call) nextIAM() *ompb.IAMHead {
+	head := table.IAMHead.GetOrEmpty(c.tx, nil)
 	head.Version = max(head.Version+1, uint64(max(c.now(), 0)))
+	table.IAMHead.Put(c.tx, nil, head)
+	return head
 }
 
 // checkIAM returns an error if the documents cannot be stored.
@@ -133,12 +126,11 @@ func (c *call) putIAM(head *ompb.IAMHead, d *ompb.IAMDocument) {
 	table.IAM.Put(c.tx, []byte(d.Name), d)
 }
 
-// deleteIAM removes a document and its access keys, and records the deletion for gateways. It reports
-// whether the document existed.
-func (c *call) deleteIAM(head *ompb.IAMHead, name string) bool {
+// deleteIAM removes a document and its access keys, and records the deletion for gateways.
+func (c *call) deleteIAM(head *ompb.IAMHead, name string) {
 	d := table.IAM.Get(c.tx, []byte(name))
 	if d == nil {
-		return false
+		return
 	}
 	for _, k := range d.Keys {
 		table.UserNames.Delete(c.tx, []byte(byAccessKey+k.Id))
@@ -149,31 +141,21 @@ func (c *call) deleteIAM(head *ompb.IAMHead, name string) bool {
 		head.Forgotten = head.Deletions[n-1].Version
 		head.Deletions = head.Deletions[n:]
 	}
-	return true
-}
-
-// deleteUserDocument removes the document of a user who is being deleted.
-func (c *call) deleteUserDocument(user string) {
-	head := iamHead(c.tx)
-	c.nextIAM(head)
-	if c.deleteIAM(head, userDocument+user) {
-		table.IAMHead.Put(c.tx, nil, head)
-	}
 }
 
 // userOfDocument returns the user whose document has that name, nil if there is none.
-func (c *call) userOfDocument(name string) *ompb.UserInfo {
+func userOfDocument(tx *table.Txn, name string) *ompb.UserInfo {
 	user, ok := strings.CutPrefix(name, userDocument)
 	if !ok {
 		return nil
 	}
-	return table.Users.Get(c.tx, []byte(user))
+	return table.Users.Get(tx, []byte(user))
 }
 
 // getIAM returns what has changed after a version. If deletions since then are no longer known,
 // it returns all documents.
 func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
-	head := iamHead(c.tx)
+	head := table.IAMHead.GetOrEmpty(c.tx, nil)
 	response := &ompb.IAMState{
 		Version: head.Version, Recovery: Recovery(c.tx), Complete: r.After == 0 || r.After < head.Forgotten ||
 			r.After > head.Version,

@@ -35,15 +35,15 @@ func NextID(tx *table.Txn, kind string) uint64 {
 func reservedIDs() []string { return []string{"block", "container", "order"} }
 
 func (c *call) skipIDs(r *ompb.SkipIDs) (*ompb.Response, error) {
-	c.raiseIDs(r.To)
+	c.raiseIDs(0, r.To)
 	return nil, nil
 }
 
-// raiseIDs makes all ids that are reserved later at least to.
-func (c *call) raiseIDs(to uint64) {
+// raiseIDs skips some ids of each kind, and makes all ids that are reserved later at least to.
+func (c *call) raiseIDs(skip, to uint64) {
 	for _, kind := range reservedIDs() {
-		next := c.nextIDs(kind, 0)
-		c.nextIDs(kind, max(next, to)-next)
+		next := NextID(c.tx, kind)
+		c.nextIDs(kind, max(next+skip, to)-next)
 	}
 }
 

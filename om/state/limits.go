@@ -1,13 +1,15 @@
 package state
 
 import (
+	"cmp"
 	"strings"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -40,23 +42,24 @@ func checkKey(key string) error {
 
 // checkMeta checks the size of metadata, so that it fits into a row.
 func checkMeta(m *ompb.KeyMeta) error {
-	if n := proto.Size(m); n > maxMeta {
-		return ozerr.New(ozerr.InvalidArgument, "metadata and tags of %d bytes exceed the limit of %d", n, maxMeta)
-	}
-	if n := len(m.GetStorageClass()); n > maxAlgorithm { // every entry of a listing has one
-		return ozerr.New(ozerr.InvalidArgument, "storage class of %d bytes exceeds the limit of %d", n, maxAlgorithm)
+	return cmp.Or(checkSize("metadata and tags", proto.Size(m), maxMeta),
+		checkSize("storage class", len(m.GetStorageClass()), maxAlgorithm)) // every entry of a listing has one
+}
+
+// checkSize returns an error if a value of a request has more bytes than its limit.
+func checkSize(what string, size, limit int) error {
+	if size > limit {
+		return ozerr.New(ozerr.InvalidArgument, "%s: %d bytes exceed the limit of %d", what, size, limit)
 	}
 	return nil
 }
 
 // checkShort checks the length of short strings in a request.
-func checkShort(values ...string) error {
+func checkShort(values ...string) (err error) {
 	for _, v := range values {
-		if len(v) > maxName {
-			return ozerr.New(ozerr.InvalidArgument, "value of %d bytes exceeds the limit of %d", len(v), maxName)
-		}
+		err = cmp.Or(err, checkSize("value", len(v), maxName))
 	}
-	return nil
+	return err
 }
 
 // checkDigests checks the size of etag and checksums.
@@ -70,10 +73,7 @@ func checkDigests(etag string, sums []*ompb.Checksum) error {
 				len(s.Value), maxDigest)
 		}
 	}
-	if len(etag) > maxDigest {
-		return ozerr.New(ozerr.InvalidArgument, "etag of %d bytes exceeds the limit of %d", len(etag), maxDigest)
-	}
-	return nil
+	return checkSize("etag", len(etag), maxDigest)
 }
 
 // errorResponse returns err for a response. The text is shortened and made valid UTF-8, so that the

@@ -69,7 +69,7 @@ func variedStore(t *testing.T) *machine {
 	m := testMachine(t)
 	m.must(configureHistory(time.Hour))
 	m.must(createBucket("vol", "versions", "bob", true))
-	m.must(ompb.New(&ompb.SetBucket{Ref: ref("bkt"), Change: &ompb.SetBucket_Website{Website: []byte("site")}}))
+	m.must(ompb.New(&ompb.SetBucket{Ref: ref("bkt"), Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: "website", Content: []byte("site")}}}))
 	m.must(commit("bkt", "plain", nil, block(1, 10)))
 	m.must(copyOf("bkt", "plain", "bkt", "copy"))
 	var many []*commonpb.Block
@@ -191,8 +191,8 @@ func TestCheckNamesDamageAndMendsIt(t *testing.T) {
 		"size":                {changeKeyRow("plain", func(v *ompb.KeyInfo) { v.Size++ }), check.KindInvalidRow, "/vol/bkt/plain", false},
 		"size of a part": {changeKeyRow("done", func(v *ompb.KeyInfo) { v.Parts[0].Size++ }),
 			check.KindInvalidRow, "/vol/bkt/done", false},
-		"lost removal": {deleteFirst(table.Raw(table.Removals), nil), check.KindMissingRow, "/vol/bkt/deleted", false},
-		"lost bucket":  {deleteFirst(table.Raw(table.Buckets), nil), check.KindMissingRow, "bucket 1)/plain", false},
+		"lost removal": {deleteFirst(table.Removals.Raw, nil), check.KindMissingRow, "/vol/bkt/deleted", false},
+		"lost bucket":  {deleteFirst(table.Buckets.Raw, nil), check.KindMissingRow, "bucket 1)/plain", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := variedStore(t)
@@ -218,7 +218,7 @@ func TestLateMendAddsNoReference(t *testing.T) {
 	m := variedStore(t)
 	m.damage(deleteFirst(table.References, table.BlockKey(1, 3)))
 	_, mend := m.findings(nil)
-	m.damage(deleteFirst(table.Raw(table.Parts), nil))
+	m.damage(deleteFirst(table.Parts.Raw, nil))
 	before := m.hash()
 	if m.must(ompb.New(mend)); len(mend.Blocks) != 1 || m.hash() != before {
 		t.Errorf("%v has changed rows", mend)

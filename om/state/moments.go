@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math"
@@ -18,6 +17,9 @@ import (
 
 // present is the raft index for the newest state, whatever happens next.
 const present = math.MaxUint64
+
+// seconds returns the second of a time, since 1970.
+func seconds(ns int64) int64 { return ns / int64(time.Second) }
 
 // nextSecond returns the beginning of the second after a time.
 func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) }
@@ -137,13 +139,7 @@ func (c *call) expireMoments(r *ompb.ExpireMoments) (*ompb.Response, error) {
 func HasMomentBefore(tx *table.Txn, ns int64) bool { return len(momentsBefore(tx, ns, 1)) > 0 }
 
 // momentsBefore returns the names of the oldest moments that ended before a time.
-func momentsBefore(tx *table.Txn, ns int64, most int) (rows [][]byte) {
+func momentsBefore(tx *table.Txn, ns int64, most int) [][]byte {
 	from := table.U64(uint64(max(seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs())-1, 0)))
-	for row := range table.Moments.Scan(tx, nil, from) {
-		if len(rows) == most || int64(binary.BigEndian.Uint64(row)) >= seconds(ns) {
-			break
-		}
-		rows = append(rows, bytes.Clone(row))
-	}
-	return rows
+	return rowsBefore(table.Moments.Scan(tx, nil, from), table.U64(uint64(max(seconds(ns), 0))), most)
 }

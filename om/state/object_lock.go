@@ -1,7 +1,7 @@
 package state
 
 import (
-	"time"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,8 +25,7 @@ func locked(v *ompb.KeyInfo, now int64, bypass bool) error {
 	case v.GetLegalHold():
 		return ozerr.New(ozerr.KeyLocked, "the version is under legal hold")
 	case retains(r, now) && (r.Mode != governance || !bypass):
-		return ozerr.New(ozerr.KeyLocked, "the version is locked in %s mode until %s", r.Mode,
-			time.Unix(0, r.UntilNs).UTC().Format(time.RFC3339))
+		return ozerr.New(ozerr.KeyLocked, "the version is locked in %s mode until %s", r.Mode, formatNS(r.UntilNs))
 	}
 	return nil
 }
@@ -47,32 +46,33 @@ func checkRetention(r *ompb.Retention, now int64) error {
 }
 
 // checkProtection checks the retention, legal hold and ACL of a new version.
-func checkProtection(b *ompb.BucketInfo, k *ompb.KeyInfo, now int64) error {
-	if b.ObjectLock == nil && (k.Retention.GetMode() != "" || k.LegalHold) {
+func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *ompb.Retention, legalHold bool) error {
+	if b.ObjectLock == nil && (retention.GetMode() != "" || legalHold) {
 		return ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", b.Name)
 	}
-	if err := checkRetention(k.Retention, now); err != nil {
-		return err
-	}
-	return checkACL(k.Acl)
+	return cmp.Or(checkRetention(retention, c.earliest()), checkACL(acl))
 }
 
-func (c *call) changeLock(v *ompb.KeyInfo, change *ompb.LockChange) {
-	change.By = c.newAuthor()
+// changeLock changes a lock of v in the name of an author, or with nil, of the caller. The change always gets the
+// present time, so an old upload cannot bring a lock that is final at once.
+func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockChange) {
+	if change.By = c.newAuthor(); by != nil {
+		change.By.User, change.By.AccessKey = by.User, by.AccessKey
+	}
 	v.AddLockChange(change, c.earliest()-int64(Guarded))
 }
 
 // noteFirstLocks records who locks a new version. The locks that an undo brings back keep their authors. The lack
 // of a default is recorded too, because a stolen key may have removed the default.
-func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo) {
+func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Author) {
 	retention, held := v.Retention, v.LegalHold
 	first := b.ObjectLock != nil && !v.DeleteMarker && len(v.LockChanges) == 0
 	if v.SetLocks(v.LockChanges); held != v.LegalHold {
-		c.changeLock(v, &ompb.LockChange{LegalHold: new(held)})
+		c.changeLock(v, by, &ompb.LockChange{LegalHold: new(held)})
 	}
 	if first || (retention != v.Retention && !proto.Equal(retention, v.Retention)) {
 		change := &ompb.LockChange{Retention: retention}
-		c.changeLock(v, change)
+		c.changeLock(v, by, change)
 		if retention == nil || proto.Equal(retention, b.ObjectLock.RetentionFrom(c.latest())) ||
 			proto.Equal(retention, b.ObjectLock.RetentionFrom(v.ModifiedNs)) {
 			change.DefaultAt = change.By.Position
@@ -113,7 +113,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	v := proto.CloneOf(old)
 	switch change := r.Change.(type) {
 	case *ompb.SetKeyLock_LegalHold:
-		c.changeLock(v, &ompb.LockChange{LegalHold: new(change.LegalHold)})
+		c.changeLock(v, nil, &ompb.LockChange{LegalHold: new(change.LegalHold)})
 	case *ompb.SetKeyLock_Retention:
 		if err := checkRetention(change.Retention, c.earliest()); err != nil {
 			return nil, err
@@ -121,7 +121,7 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 		if v.Retention = change.Retention; v.Retention.GetMode() == "" {
 			v.Retention = nil
 		}
-		c.changeLock(v, &ompb.LockChange{Retention: v.Retention})
+		c.changeLock(v, nil, &ompb.LockChange{Retention: v.Retention})
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
 	}

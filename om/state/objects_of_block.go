@@ -97,7 +97,7 @@ func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo, uint32) 
 	if key == nil || part == nil || r.buckets[binary.BigEndian.Uint64(key)] == nil {
 		return nil, nil, 0
 	}
-	name := string(table.Unescape(key[8 : len(key)-table.UploadIDSize]))
+	name, _ := splitUploadRow(key)
 	return r.buckets[binary.BigEndian.Uint64(key)], &ompb.KeyInfo{Key: name, Size: part.Size, Blocks: part.Blocks},
 		part.Number
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"iter"
 	"math"
 
@@ -45,6 +46,17 @@ func firstRows[V any](rows iter.Seq2[[]byte, V], limit int) (values []V, truncat
 func allRows[V any](rows iter.Seq2[[]byte, V]) []V {
 	values, _ := firstRows(rows, math.MaxInt)
 	return values
+}
+
+// rowsBefore returns the names of up to limit rows that come before end. Unlike in a scan, the caller may delete them.
+func rowsBefore(rows iter.Seq2[[]byte, []byte], end []byte, limit int) (names [][]byte) {
+	for name := range rows {
+		if len(names) == limit || bytes.Compare(name, end) >= 0 {
+			break
+		}
+		names = append(names, bytes.Clone(name))
+	}
+	return names
 }
 
 // afterName returns the first name after name, "" for "".

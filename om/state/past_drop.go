@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 	"sort"
 
@@ -45,7 +46,7 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	if thins {
 		from = r.From
 	}
-	for i, rm := range c.removals(r.BucketId, from, r.ToIndex) {
+	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, from, r.ToIndex, dropPage+1)) {
 		enough := i == dropPage || (r.MaxObjects > 0 && out.Objects >= r.MaxObjects) ||
 			(r.MaxBytes > 0 && out.FreedBytes >= r.MaxBytes)
 		var v *ompb.KeyInfo
@@ -122,15 +123,16 @@ func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInf
 	}
 }
 
-// removals returns a page of the removals from a row up to a raft index, and the first one of the next page.
-func (c *call) removals(bucket uint64, from []byte, to uint64) (found []removal) {
-	for row, rm := range table.Removals.Scan(c.tx, table.U64(bucket), from) {
-		if lastPosition(row).index > to || len(found) > dropPage {
-			break
+// removals returns up to limit removals of a bucket, from a row up to a raft index.
+func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) iter.Seq[removal] {
+	return func(yield func(removal) bool) {
+		for row, r := range table.Removals.Scan(tx, table.U64(bucket), from) {
+			rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
+			if limit--; limit < 0 || rm.removed.index > to || !yield(rm) {
+				return
+			}
 		}
-		found = append(found, removal{pastVersion{bucket, rm.Key, lastPosition(row)}, rm})
 	}
-	return found
 }
 
 // purgeHistory drops past versions in the order of their keys. With a prefix, the states of the bucket

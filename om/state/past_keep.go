@@ -152,7 +152,7 @@ const emptyingPause = time.Minute
 // noteDeletion records where the latest series of deletions began, for UndeleteBucket.
 func (c *call) noteDeletion(h *ompb.BucketHistory) {
 	if c.now()-h.LastDeletionNs > int64(emptyingPause) {
-		h.EmptiedIndex, h.EmptiedNs = c.index-1, c.now()
+		h.EmptiedIndex = c.index - 1
 	}
 	h.LastDeletionNs = c.now()
 }

@@ -11,8 +11,11 @@ import (
 // The state of a bucket at a raft index contains the versions that became current up to that index,
 // and were not removed until then. They are in table.Keys or table.Past.
 
-// objectAt returns the complete version that a key had in a state, and the raft index of the state.
+// objectAt returns the complete version that a key had in a state. Without at, it is existingObject.
 func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.KeyInfo, error) {
+	if at == nil {
+		return c.existingObject(b, key, id)
+	}
 	if id != "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a request for the past cannot have a version id")
 	}

@@ -4,7 +4,6 @@ package state
 
 import (
 	"cmp"
-	"iter"
 	"math"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -14,20 +13,9 @@ import (
 // maxMeasured is the number of past versions that a request examines for the sizes of snapshots.
 const maxMeasured = 1_000_000
 
-// allRemovals returns the first removals of a bucket.
-func (c *call) allRemovals(bucket uint64, most int) iter.Seq[removal] {
-	return func(yield func(removal) bool) {
-		for row, rm := range table.Removals.Scan(c.tx, table.U64(bucket), nil) {
-			if most--; most < 0 || !yield(removal{pastVersion{bucket, rm.Key, lastPosition(row)}, rm}) {
-				return
-			}
-		}
-	}
-}
-
 // measureSnapshots sets the ExclusiveBytes of all snapshots of a bucket.
 func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
-	for rm := range c.allRemovals(b.Id, maxMeasured) {
+	for rm := range removals(c.tx, b.Id, nil, present, maxMeasured) {
 		if showing := rm.shownBy(all); len(showing) == 1 {
 			showing[0].ExclusiveBytes += table.Past.Head(c.tx, rm.row()).GetSize()
 		}
@@ -37,8 +25,7 @@ func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
 // ProtectedBytes returns the sizes of the past versions that snapshots show, that an administrator's undo has replaced,
 // or that the bucket had just before a raft index. It reads all past versions.
 func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index uint64) (bytes uint64) {
-	c := &call{tx: tx}
-	for rm := range c.allRemovals(bucket, math.MaxInt) {
+	for rm := range removals(tx, bucket, nil, present, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())
 		original := v.GetWrittenIndex() < index && index <= rm.removed.index
 		if rm.pinned(h) || rm.Unlisted || (original && v.GetGeneration() < index) {

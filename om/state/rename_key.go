@@ -4,22 +4,20 @@ import (
 	"bytes"
 	"crypto/sha256"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
 )
 
 // renameKey changes the name of the current version and keeps its dates. In a bucket with
 // versioning, it creates a copy and a delete marker, so that no version is lost.
 func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, error) {
 	if r.Token == "" {
-		k, err := c.rename(b, r)
-		if err != nil {
-			return nil, err
-		}
-		return keyResponse(b, k), nil
+		return c.rename(b, r)
 	}
 	row, digest := c.tokenRow(b, r.Token), renameDigest(r)
 	if done := table.Completed.Get(c.tx, row); done != nil {
@@ -28,15 +26,14 @@ func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response,
 		}
 		return keyResponse(b, done.CompletedKey), nil
 	}
-	k, err := c.rename(b, r)
-	if err != nil {
-		return nil, err
+	response, err := c.rename(b, r)
+	if err == nil {
+		c.keepCompleted(row, &ompb.UploadInfo{CompletedDigest: digest, CompletedKey: response.GetKey().Key})
 	}
-	c.keepCompleted(row, &ompb.UploadInfo{CompletedDigest: digest, CompletedKey: brief(k)})
-	return keyResponse(b, k), nil
+	return response, err
 }
 
-func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, error) {
+func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, error) {
 	if err := checkKey(r.To); err != nil {
 		return nil, err
 	}
@@ -44,11 +41,14 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 	if err != nil {
 		return nil, err
 	}
-	if err := checkCondition(r.SourceCondition, k); err != nil || r.To == r.Key {
-		return k, err
+	if err := precondition.Check(r.SourceCondition, k); err != nil {
+		return nil, err
+	}
+	if r.To == r.Key {
+		return keyResponse(b, k), nil
 	}
 	replaced := c.briefCurrent(b, r.To)
-	if err := checkCondition(r.Condition, replaced); err != nil {
+	if err := precondition.Check(r.Condition, replaced); err != nil {
 		return nil, err
 	}
 	if replaced != nil && !r.Replace {
@@ -62,7 +62,7 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.KeyInfo, err
 	if b.Versioning != "" {
 		deletion = c.addNewest(b, c.newMarker(r.Key), notification.RemovedMarker)
 	}
-	return renamed, c.change(b, byClient, c.addNewest(b, renamed, notification.CreatedCopy), deletion)
+	return c.changeKey(b, byClient, c.addNewest(b, renamed, notification.CreatedCopy), deletion)
 }
 
 // tokenRow names the row of table.Completed with the response to a request with a client token. No

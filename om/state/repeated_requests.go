@@ -1,10 +1,7 @@
 package state
 
 import (
-	"bytes"
 	"encoding/binary"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -53,17 +50,7 @@ func (c *call) firstResponse() (*ompb.Response, bool) {
 			"client %[2]s has already acknowledged sequence %[1]d (all below %[3]d)", seq, client, low)), true
 	}
 	resp := table.Results.Get(c.tx, table.ResultKey(client, seq))
-	if resp == nil {
-		return nil, false
-	}
-	if d := c.req.GetDeleteKeys(); d != nil && resp.GetDeletes() != nil {
-		for i, r := range resp.GetDeletes().Results {
-			if i < len(d.Keys) {
-				r.Key = d.Keys[i].Key
-			}
-		}
-	}
-	return resp, true
+	return resp, resp != nil
 }
 
 // keepResponse stores the response until the client acknowledges it, and removes those it has
@@ -73,7 +60,7 @@ func (c *call) keepResponse(resp *ompb.Response) {
 	if client == "" || resp.GetError().GetCode() == string(ozerr.Unavailable) {
 		return
 	}
-	table.Results.Put(c.tx, table.ResultKey(client, seq), withoutKeyNames(resp))
+	table.Results.Put(c.tx, table.ResultKey(client, seq), resp)
 	s := c.session(client)
 	s.lastNs = max(s.lastNs, c.now())
 	s.low = c.forgetResults(client, s.low, min(c.req.AckedBelow, seq))
@@ -102,32 +89,13 @@ func (c *call) forgetResults(client string, from, below uint64) uint64 {
 // forgetScan removes up to most results in [from, below). It returns their number and the
 // sequence after the last one.
 func (c *call) forgetScan(client string, from, below uint64, most int) (n int, next uint64) {
-	var rows [][]byte
-	prefix := table.AppendEscaped(nil, client)
-	for row := range table.Results.Scan(c.tx, prefix, table.ResultKey(client, from)) {
-		if binary.BigEndian.Uint64(row[len(row)-8:]) >= below || len(rows) == most {
-			break
-		}
-		rows = append(rows, bytes.Clone(row))
-	}
+	results := table.Results.Raw.Scan(c.tx, table.AppendEscaped(nil, client), table.ResultKey(client, from))
+	rows := rowsBefore(results, table.ResultKey(client, below), most)
 	for _, row := range rows {
 		table.Results.Delete(c.tx, row)
 		from = binary.BigEndian.Uint64(row[len(row)-8:]) + 1
 	}
 	return len(rows), from
-}
-
-// withoutKeyNames removes the key names from the response to DeleteKeys, because a thousand names
-// may not fit into a row. firstResponse takes them from the repeated request.
-func withoutKeyNames(resp *ompb.Response) *ompb.Response {
-	if resp.GetDeletes() == nil {
-		return resp
-	}
-	short := proto.Clone(resp).(*ompb.Response)
-	for _, r := range short.GetDeletes().Results {
-		r.Key = ""
-	}
-	return short
 }
 
 // pruneResults removes the sessions of clients without requests since before_ns, and the responses of
@@ -151,7 +119,10 @@ func (c *call) pruneResults(r *ompb.PruneResults) (*ompb.Response, error) {
 		}
 		table.Sessions.Delete(c.tx, []byte(client))
 	}
-	c.pruneCompleted(r.BeforeNs)
+	for _, row := range completedBefore(c.tx, r.BeforeNs, pruneBatch) {
+		table.CompleteAt.Delete(c.tx, row)
+		table.Completed.Delete(c.tx, row[8:])
+	}
 	return nil, nil
 }
 
@@ -167,22 +138,10 @@ func HasResultsBefore(tx *table.Txn, ns int64) bool {
 			return true
 		}
 	}
-	for row := range table.CompleteAt.Scan(tx, nil, nil) {
-		return int64(binary.BigEndian.Uint64(row)) < ns
-	}
-	return false
+	return len(completedBefore(tx, ns, 1)) > 0
 }
 
-func (c *call) pruneCompleted(before int64) {
-	var rows [][]byte
-	for row := range table.CompleteAt.Scan(c.tx, nil, nil) {
-		if int64(binary.BigEndian.Uint64(row)) >= before || len(rows) == pruneBatch {
-			break
-		}
-		rows = append(rows, bytes.Clone(row))
-	}
-	for _, row := range rows {
-		table.CompleteAt.Delete(c.tx, row)
-		table.Completed.Delete(c.tx, row[8:])
-	}
+// completedBefore returns the names of the oldest rows of table.CompleteAt before a time.
+func completedBefore(tx *table.Txn, ns int64, most int) [][]byte {
+	return rowsBefore(table.CompleteAt.Scan(tx, nil, nil), table.U64(uint64(max(ns, 0))), most)
 }

@@ -24,7 +24,7 @@ func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) 
 			}
 			continue
 		}
-		if e.inPlace() && e.appended == nil {
+		if e.inPlace() && e.appended == nil && e.old.VersionId == e.new.VersionId {
 			c.markChanged(b, t, e.new)
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -58,7 +59,7 @@ func (s *site) receive(m *machine, failed bool, limit uint32, fails func() bool)
 			result.Error = "refused"
 			continue
 		}
-		name := [2]string{row.Key, row.VersionId}
+		name := [2]string{row.Key, versionid.Dashed(row.VersionId)}
 		k := m.do(getVersion(t.SourceBucket, row.Key, row.VersionId)).GetKey().GetKey()
 		had, has := s.copies[name]
 		switch now := copyOfVersion(cmp.Or(k, &ompb.KeyInfo{})); {
@@ -92,7 +93,7 @@ func (s *site) compare(m *machine) {
 		if !s.target.Address.Versions && (!head.Latest || head.DeleteMarker) {
 			continue
 		}
-		name, result := [2]string{head.Key, sentAs(s.target, head)}, m.must(getVersion(bucket, head.Key, versionName(head))).GetKey()
+		name, result := [2]string{head.Key, versionid.Dashed(sentAs(s.target, head))}, m.must(getVersion(bucket, head.Key, versionName(head))).GetKey()
 		want, got := copyOfVersion(result.Key), left[name]
 		if delete(left, name); got.content != want.content || got.attributes != want.attributes {
 			m.t.Fatalf("%s %q: the target has %v, and not %v", bucket, name, got, want)
@@ -220,9 +221,9 @@ func TestStatusAndLifecycleFollowTheRows(t *testing.T) {
 		}
 		req := remove("bkt", "old", "new")
 		req.GetDeleteKeys().Lifecycle = true
-		for _, r := range m.must(req).GetDeletes().Results {
+		for i, r := range m.must(req).GetDeletes().Results {
 			if r.Error.GetCode() != string(expiry) {
-				t.Fatalf("a lifecycle rule deletes %s: %v, want %q", r.Key, r.Error, expiry)
+				t.Fatalf("a lifecycle rule deletes %s: %v, want %q", req.GetDeleteKeys().Keys[i].Key, r.Error, expiry)
 			}
 		}
 	}

@@ -18,10 +18,7 @@ const (
 
 // targets returns the row with the targets of a bucket. Change it only if putTargets follows.
 func (c *call) targets(bucket uint64) *ompb.ReplicationTargets {
-	if all := table.Targets.Get(c.tx, table.U64(bucket)); all != nil {
-		return all
-	}
-	return &ompb.ReplicationTargets{}
+	return table.Targets.GetOrEmpty(c.tx, table.U64(bucket))
 }
 
 // putTargets stores the targets of a bucket, except for removed ones that have no rows left.
@@ -146,9 +143,11 @@ func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *o
 	for _, t := range all.Targets {
 		c.replaceRules(t, byTarget[t.Id])
 	}
-	if err := c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument, Content: set.Document}); err != nil {
+	document := &ompb.BucketDocument{Kind: replicationDocument, Content: set.Document}
+	if err := checkDocumentSize(document); err != nil {
 		return err
 	}
+	c.putDocument(b, document)
 	c.putBucket(b)
 	return nil
 }
@@ -189,14 +188,9 @@ func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule
 // doubtTargets notes that the replicas may have followed changes that this state lacks. It starts no scan: that could
 // not tell an object that was lost at a target from one that a client has deleted there.
 func (c *call) doubtTargets() {
-	var buckets []uint64
-	for _, all := range table.Targets.Scan(c.tx, nil, nil) {
-		buckets = append(buckets, all.Targets[0].BucketId)
-	}
-	for _, id := range buckets {
-		all := c.targets(id)
+	for _, all := range allRows(table.Targets.Scan(c.tx, nil, nil)) {
 		all.MarkUnchecked(c.index)
-		c.putTargets(id, all)
+		c.putTargets(all.Targets[0].BucketId, all)
 	}
 }
 
@@ -211,7 +205,7 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 		t.Removed, t.Rules, t.Scan, t.Address.Secret, t.Address.SealedSecret = true, nil, nil, "", nil
 	}
 	c.putTargets(b.Id, all)
-	_ = c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument}) // fails only for large ones
+	c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument})
 }
 
 func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {

@@ -118,8 +118,10 @@ func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte,
 	return rows
 }
 
-// withBacklog adds the age of the oldest row and the first failure to t.
+// withBacklog adds the age of the oldest row, the first failure and LostDeletions to t.
 func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
+	// The id of a target is the raft index at which it was added.
+	t.LostDeletions = t.Id < table.Histories.Get(c.tx, table.U64(t.BucketId)).GetThinnedUnsent()
 	for _, row := range slices.Concat(c.firstUnsent(t, false, nil, 1), c.firstUnsent(t, true, nil, 1)) {
 		if t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs); row.Error != "" {
 			t.Failure = fmt.Sprintf("%.200q: %s", row.Key, row.Error)

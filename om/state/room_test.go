@@ -19,7 +19,7 @@ func refused(t testing.TB, resp *ompb.Response) (n int) {
 		case code == ozerr.Unavailable:
 			n++
 		case code != "" || n > 0:
-			t.Fatalf("key %s: %v behind %d that must wait", r.Key, r.Error, n)
+			t.Fatalf("%v behind %d keys that must wait", r.Error, n)
 		}
 	}
 	return n

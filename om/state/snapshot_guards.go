@@ -4,7 +4,6 @@ package state
 
 import (
 	"strings"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -14,12 +13,12 @@ import (
 // snapshotRoot is the folder in which clients see the snapshots of a bucket (package client/snapshotpath).
 const snapshotRoot = ".snapshot/"
 
-// checkFolderEmpty returns an error if stored objects would hide a snapshot with this name.
+// checkFolderEmpty returns an error if stored objects would hide a snapshot with this name, or with "", their list.
 func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
-	list, err := c.listVersions(b, &ompb.ListVersions{Prefix: snapshotRoot + name + "/", Limit: 1})
+	folder := strings.TrimSuffix(snapshotRoot+name, "/") + "/"
+	list, err := c.listVersions(b, &ompb.ListVersions{Prefix: folder, Limit: 1})
 	if len(list.GetVersions().GetVersions()) > 0 {
-		return ozerr.New(ozerr.InvalidArgument, "the bucket has objects in %s%s/; choose another name",
-			snapshotRoot, name)
+		return ozerr.New(ozerr.InvalidArgument, "the bucket has objects in %s; choose another name", folder)
 	}
 	return err
 }
@@ -39,14 +38,10 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 	if why.undo { // the bucket has had this object before
 		return nil
 	}
-	if h := c.history(b); h.Snapshots > 0 || h.Schedule != nil {
-		// The first object in the folder would hide the list of snapshots.
-		own, err := c.listVersions(b, &ompb.ListVersions{Prefix: snapshotRoot, Limit: 1})
-		if err == nil && len(own.GetVersions().GetVersions()) == 0 {
-			err = ozerr.New(ozerr.InvalidRequest, "%s shows the snapshots of the bucket, and takes no objects",
-				snapshotRoot)
-		}
-		return err
+	// The first object in the folder would hide the list of snapshots.
+	if h := c.history(b); (h.Snapshots > 0 || h.Schedule != nil) && c.checkFolderEmpty(b, "") == nil {
+		return ozerr.New(ozerr.InvalidRequest, "%s shows the snapshots of the bucket, and takes no objects",
+			snapshotRoot)
 	}
 	return nil
 }
@@ -54,8 +49,7 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 func (c *call) isLocked(s *ompb.SnapshotInfo) bool { return s.GetLockedUntilNs() > c.earliest() }
 
 func lockedError(s *ompb.SnapshotInfo) error {
-	return ozerr.New(ozerr.InvalidRequest, "snapshot %s is locked until %s", s.Name,
-		time.Unix(0, s.LockedUntilNs).UTC().Format(time.RFC3339))
+	return ozerr.New(ozerr.InvalidRequest, "snapshot %s is locked until %s", s.Name, formatNS(s.LockedUntilNs))
 }
 
 // unlockedSnapshot returns a snapshot that may be deleted.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 
 	"google.golang.org/protobuf/proto"
@@ -22,12 +23,6 @@ const (
 	maxRuleEvents    = 100
 )
 
-// notified caches the notification configuration of the bucket that a request is about.
-type notified struct {
-	bucket uint64
-	config *notification.Config
-}
-
 // emit stores an event about k for each target that the bucket's notification document names. It
 // is part of the raft entry that changes k, so an event exists if, and only if, the change does.
 // Clients that listen to events get it too, from memory.
@@ -36,23 +31,16 @@ func (c *call) emit(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) {
 	if b.Documents["notification"] == 0 {
 		return
 	}
-	if c.notified.config == nil || c.notified.bucket != b.Id {
-		c.notified = notified{b.Id, c.notificationConfig(b)}
+	if c.notified == nil {
+		document := table.Documents.Get(c.tx, table.DocumentKey(b.Id, "notification"))
+		config, _ := notification.Decode(document.GetContent()) // checkDocument has accepted it
+		c.notified = cmp.Or(config, &notification.Config{})
 	}
-	for _, r := range c.notified.config.Targets {
+	for _, r := range c.notified.Targets {
 		if notification.Wants(r, event, k.Key) {
 			c.putEvent(b, r, event, k)
 		}
 	}
-}
-
-func (c *call) notificationConfig(b *ompb.BucketInfo) *notification.Config {
-	content := table.Documents.Get(c.tx, table.DocumentKey(b.Id, "notification")).GetContent()
-	config, err := notification.Decode(content)
-	if err != nil { // cannot happen: setDocument has checked it
-		return &notification.Config{}
-	}
-	return config
 }
 
 // event returns the event without a target.
@@ -123,13 +111,8 @@ func Events(tx *table.Txn, target string, index uint64, ordinal uint32) iter.Seq
 }
 
 // CountEvents counts the events of a target, up to most.
-func CountEvents(tx *table.Txn, target string, most int) (n int) {
-	it := table.Events.Iter(tx, table.EventsKey(target))
-	defer it.Close()
-	for ok := it.Seek(nil); ok && n < most; ok = it.Next() {
-		n++
-	}
-	return n
+func CountEvents(tx *table.Txn, target string, most int) int {
+	return table.Events.Iter(tx, table.EventsKey(target)).Count(most)
 }
 
 // EventTargets returns the targets with undelivered events, in byte order.

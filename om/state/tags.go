@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -16,7 +17,7 @@ func (c *call) setKeyTags(b *ompb.BucketInfo, r *ompb.SetKeyTags) (*ompb.Respons
 	if err != nil {
 		return nil, err
 	}
-	if err := checkCondition(&ompb.Condition{IfGeneration: r.IfGeneration}, k); err != nil {
+	if err := precondition.Check(&ompb.Condition{IfGeneration: r.IfGeneration}, k); err != nil {
 		return nil, err
 	}
 	e := edit{old: k, new: proto.CloneOf(k), event: notification.TaggingPut}

@@ -12,11 +12,7 @@ import (
 // keepDeleted keeps the settings, documents and quota of a bucket that is deleted, for as long as it has
 // past versions.
 func (c *call) keepDeleted(b *ompb.BucketInfo) {
-	h := table.Histories.Get(c.tx, table.U64(b.Id))
-	if h == nil {
-		c.forgetBucket(b)
-		return
-	}
+	h := c.history(b)
 	h.Deleted, h.DeletedNs, h.DeletedBy = proto.CloneOf(b), c.now(), c.actor()
 	c.putOrForget(b.Id, h)
 }
@@ -27,15 +23,11 @@ func (c *call) putOrForget(bucket uint64, h *ompb.BucketHistory) {
 		c.putHistory(bucket, h)
 		return
 	}
-	c.forgetBucket(h.Deleted)
-	table.Histories.Delete(c.tx, table.U64(bucket))
-}
-
-func (c *call) forgetBucket(b *ompb.BucketInfo) {
-	for kind := range b.Documents {
-		table.Documents.Delete(c.tx, table.DocumentKey(b.Id, kind))
+	for kind := range h.Deleted.Documents {
+		table.Documents.Delete(c.tx, table.DocumentKey(bucket, kind))
 	}
-	table.Usage.Delete(c.tx, bucketUsage(b))
+	table.Usage.Delete(c.tx, bucketUsage(h.Deleted))
+	table.Histories.Delete(c.tx, table.U64(bucket))
 }
 
 // bucketOrDeleted returns the deleted bucket with an id, or the bucket that ref names if the id is 0.
@@ -62,6 +54,10 @@ func (c *call) predecessor(b *ompb.BucketInfo, id uint64) (*ompb.BucketInfo, err
 	deleted, err := c.deletedBucket(id)
 	if err == nil && deleted.Owner != b.Owner {
 		return nil, ozerr.New(ozerr.WrongBucketOwner, "the deleted bucket %s had another owner", deleted.Name)
+	}
+	if h := c.history(b); err == nil && h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots {
+		return nil, ozerr.New(ozerr.InvalidBucketState, "bucket %s is a fork that expires with all its objects: "+
+			"delete it first, or take a snapshot of it", b.Name)
 	}
 	return deleted, cmp.Or(err, checkCopied(b))
 }

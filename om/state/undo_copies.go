@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -53,6 +55,28 @@ func (k keyUndo) isImpersonated(v *ompb.KeyInfo) bool {
 	}
 	holder := k.c.find(k.bucket, v.Key, versionName(v))
 	return !sameVersion(holder, v) && slices.Contains(k.stored.copies, orderOf(holder))
+}
+
+// hasLostID reports whether an earlier undo has put a past version back with another id, because its own was taken.
+func (c *call) hasLostID(b *ompb.BucketInfo, past *ompb.KeyInfo) bool {
+	return past.VersionId != "" && c.findByOrder(b, past.Key, orderOf(past)).GetFormerId() == past.VersionId
+}
+
+// regainsID reports whether a past version has lost its id, and the id is free once the copies are removed.
+func (k keyUndo) regainsID(past *ompb.KeyInfo) bool {
+	return k.r.Exact && k.c.hasLostID(k.bucket, past) &&
+		(k.c.find(k.bucket, past.Key, past.VersionId) == nil || k.isImpersonated(past))
+}
+
+// returnID gives a version the id that it has lost.
+func (c *call) returnID(b *ompb.BucketInfo, past *ompb.KeyInfo) error {
+	if c.find(b, past.Key, past.VersionId) != nil {
+		return ozerr.New(ozerr.InvalidBucketState, "another version still has the id %s", past.VersionId)
+	}
+	old := c.findByOrder(b, past.Key, orderOf(past))
+	v := proto.CloneOf(old)
+	v.VersionId, v.FormerId = past.VersionId, ""
+	return c.change(b, c.cause(), edit{old: old, new: v})
 }
 
 // removalReplaces reports whether the removal of the copies is to take the place of a step for the current version.

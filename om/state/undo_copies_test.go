@@ -178,9 +178,44 @@ func TestUndoSaysThatEvictionHasTakenWhatItNeeds(t *testing.T) {
 		req.Replica = unsent
 		m.removed(req)
 		r := &ompb.PlanUndo{Ref: ref("bkt"), At: atSnapshot("s"), Exact: true, AcceptIncomplete: true}
-		before := m.plan(r).Incomplete
-		if m.thin("bkt", young); before || !m.plan(r).Incomplete {
-			t.Errorf("unsent deletion: %v, incomplete before the eviction: %v, plan: %v", unsent, before, m.plan(r))
+		before := m.plan(r)
+		m.thin("bkt", young)
+		after, target := m.plan(r), m.must(ompb.New(&ompb.ListTargets{})).GetTargets().Targets[0]
+		if before.LostVersions || before.LostDeletions || after.Incomplete || (!unsent && !after.LostVersions) ||
+			after.LostDeletions != unsent || target.LostDeletions != unsent {
+			t.Errorf("unsent deletion: %v, before the eviction: %v, after it: %v, target: %v", unsent, before, after, target)
+		}
+		m.put("bkt", "ransom note", 9)
+		m.undo(r)
+		m.wantKeys("bkt", nil, "k 2")
+	}
+}
+
+// The first undo cannot remove the forgery, because the undo is not exact or the forgery is locked.
+func TestExactUndoReturnsAnIDThatAnEarlierUndoFoundTaken(t *testing.T) {
+	for _, exact := range []bool{false, true} {
+		for _, size := range []uint64{10, 20} {
+			m := versionedMachine(t)
+			m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{}}))
+			target := m.replicate("bkt", true)
+			id := map[uint64]string{10: m.putAs("app", 10), 20: m.putAs("app", 20)}[size]
+			at := m.thisState()
+			m.must(by("mallory", copied{id: versionid.Dashed(id), date: m.now, local: 1}.request()))
+			m.hold("bkt", "k", id, true, "")
+			m.must(restoreKeys(ref("bkt"), m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: exact}).Steps))
+			target.catchUp(m)
+			m.hold("bkt", "k", id, false, "")
+
+			m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
+			if v := m.must(getVersion("bkt", "k", id)).GetKey().Key; v.Size != size {
+				t.Errorf("the id of the version with the size %d names %v", size, v)
+			}
+			m.wantVersions(20, 20, 10)
+			target.catchUp(m)
+			target.compare(m)
+			if steps := m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true}); steps > 0 {
+				t.Errorf("a repetition has %d steps", steps)
+			}
 		}
 	}
 }

@@ -78,9 +78,10 @@ func (u *undoPlanner) resolve() (err error) {
 	h := c.history(u.source)
 	purged := r.At.GetSnapshot() == "" && u.at < h.PurgedIndex // a purged key would seem to be a new one
 	// The undo of one user also returns what others wrote after the moment.
-	evicted := (r.By != "" && u.at < h.ThinnedOthers) || (r.Exact && u.at < h.ThinnedUnsent) ||
-		(h.ThinnedFrom <= u.at && u.at < h.ThinnedErased) // snapshots keep no noncurrent versions
+	evicted := r.By != "" && u.at < h.ThinnedOthers
 	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged) || evicted
+	u.plan.LostVersions = h.ThinnedFrom <= u.at && u.at < h.ThinnedErased // snapshots keep no noncurrent versions
+	u.plan.LostDeletions = r.Exact && u.at < h.ThinnedUnsent
 	if u.existed = u.at; hasExpired(h, u.at) {
 		u.existed = max(u.at, h.OldestIndex)
 	}
@@ -204,7 +205,7 @@ func (u *undoPlanner) isRelabelled(v *ompb.KeyInfo) bool {
 func (k keyUndo) addMissing(current *ompb.UndoStep) {
 	planned := map[uint64]bool{} // by serial
 	if current != nil && !k.isImpersonated(current.Version) && !k.removalReplaces(current) {
-		planned[current.Version.Serial] = true
+		planned[current.Version.Serial] = !k.regainsID(current.Version)
 	}
 	first, _ := slices.BinarySearchFunc(k.past, k.start().missing.bytes(),
 		func(p pastVersion, from []byte) int { return bytes.Compare(p.removed.bytes(), from) })
@@ -247,11 +248,11 @@ func (k keyUndo) addStep(step *ompb.UndoStep) {
 	}
 }
 
-// isMissing reports whether the undo has to put a past version back among the versions of its key.
+// isMissing reports whether the undo has to put a past version back among the versions of its key, or its id.
 func (k keyUndo) isMissing(p period) bool {
 	r := k.removal(p)
 	return r.GetErased() && k.isOwed(p.version) && p.removed.index <= k.until && cmp.Or(k.r.By, r.User) == r.User &&
-		k.c.findByOrder(k.bucket, p.key, orderOf(p.version)) == nil
+		(k.c.findByOrder(k.bucket, p.key, orderOf(p.version)) == nil || k.regainsID(p.version))
 }
 
 // isUnsent reports whether a target of replication has missed the removal of a version, which an exact undo then sends.

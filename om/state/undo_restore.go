@@ -56,6 +56,8 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		return ozerr.New(ozerr.HistoryExpired, "the past version no longer exists")
 	case r.Noncurrent && (b.Versioning == "" || r.DeletedId != 0 || r.Delete), !r.Noncurrent && v.GetDeleteMarker():
 		return ozerr.New(ozerr.InvalidRequest, "the past version cannot be restored in this way")
+	case r.Noncurrent && c.hasLostID(b, v):
+		return c.returnID(b, v)
 	case r.Noncurrent:
 		return c.change(b, why, c.putBackBelowLaterWrites(b, v)...)
 	case cur.GetGeneration() != r.IfGeneration:
@@ -117,7 +119,7 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
 		// Another version may have taken the id in the meantime.
 		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !sameVersion(holder, marker) {
-			v.VersionId = c.freeVersionID(b, v)
+			v.FormerId, v.VersionId = cmp.Or(v.FormerId, v.VersionId), c.freeVersionID(b, v)
 		}
 		e.new = v
 	}

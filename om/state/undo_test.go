@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -247,4 +248,24 @@ func TestUndoToTheMomentBeforeABucketWasEmptied(t *testing.T) {
 	m.wantKeys("bkt", nil, "a 3", "b 4")
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
 	m.wantKeys("bkt", nil, "a 1", "b 2")
+}
+
+func TestMergeIntoAForkThatExpiresNeedsASnapshot(t *testing.T) {
+	m := undoMachine(t)
+	m.must(fork("bkt", "empty", nil))
+	m.must(copyFork("empty", 0))
+	m.put("bkt", "k", 1)
+	merge := &ompb.PlanUndo{Ref: ref("bkt"), At: m.thisState(), DeletedId: m.bucketInfo("bkt").Id}
+	expiring := fork("empty", "bkt", nil)
+	expiring.GetForkBucket().LifetimeNs, expiring.GetForkBucket().Bucket.Owner = int64(time.Hour), m.bucketInfo("bkt").Owner
+	m.must(remove("bkt", "k"))
+	m.must(deleteBucket(ref("bkt")))
+	m.must(expiring)
+	m.must(copyFork("bkt", 0))
+	m.must(createSnapshot("bkt", "deleted"))
+	m.must(ompb.New(&ompb.DeleteSnapshot{Ref: ref("bkt"), Name: "deleted", ProtectHistory: true}))
+	m.wants(ompb.New(merge), ozerr.InvalidBucketState)
+	m.must(createSnapshot("bkt", "lasting"))
+	m.undo(merge)
+	m.wantKeys("bkt", nil, "k 1")
 }

@@ -55,10 +55,10 @@ func uploadResponse(u *ompb.UploadInfo) *ompb.Response {
 }
 
 func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Response, error) {
-	asked := &ompb.KeyInfo{Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold}
 	err := errors.Join(checkKey(r.Key), checkMeta(r.Meta), checkShort(c.req.User, r.GatewayChecksum, r.Initiator),
 		partsums.CheckAlgorithm(r.ChecksumAlgorithm, r.ChecksumType),
-		checkEncryption(b, r.Encryption), checkForeignID(b, r.VersionId), checkProtection(b, asked, c.earliest()))
+		checkEncryption(b, r.Encryption), checkForeignID(b, r.VersionId),
+		c.checkProtection(b, r.Acl, r.Retention, r.LegalHold))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Res
 		ChecksumAlgorithm: r.ChecksumAlgorithm,
 		ChecksumType:      partsums.TypeOrDefault(r.ChecksumAlgorithm, r.ChecksumType),
 		Encryption:        r.Encryption, Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
-		GatewayChecksum: r.GatewayChecksum, VersionId: r.VersionId, Initiator: r.Initiator,
+		GatewayChecksum: r.GatewayChecksum, VersionId: r.VersionId, Initiator: r.Initiator, CreatedBy: c.newAuthor(),
 	}}
 	if table.Uploads.Has(c.tx, u.row()) || table.Completed.Has(c.tx, u.row()) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "an upload with the same id already exists")
@@ -112,7 +112,7 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 		Number: r.Number, Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Blocks: r.Blocks, ModifiedNs: c.now(),
 		Salt: r.Salt,
 	}
-	added := sizeOfParts([]*ompb.PartInfo{p}).minus(sizeOfParts([]*ompb.PartInfo{old}))
+	added := amount{bytes: int64(p.Size) - int64(old.GetSize())}
 	if err := c.checkQuota(u.bucket, added); err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Parts{Parts: list}}, nil
 }
 
-// size returns how much the parts add to the usage.
+// sizeOfParts returns how much the parts add to the usage.
 func sizeOfParts(parts []*ompb.PartInfo) (s amount) {
 	for _, p := range parts {
 		s.bytes += int64(p.GetSize())

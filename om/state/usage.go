@@ -65,12 +65,7 @@ func (c *call) addUsage(row []byte, s amount) {
 }
 
 // usage returns a row, or an empty one if it does not exist.
-func (c *call) usage(row []byte) *ompb.Usage {
-	if u := table.Usage.Get(c.tx, row); u != nil {
-		return u
-	}
-	return &ompb.Usage{}
-}
+func (c *call) usage(row []byte) *ompb.Usage { return table.Usage.GetOrEmpty(c.tx, row) }
 
 // used returns the usage of a bucket.
 func (c *call) used(b *ompb.BucketInfo) amount {
@@ -127,14 +122,4 @@ func TotalUsage(tx *table.Txn) (bytes, objects uint64) {
 		bytes, objects = bytes+u.Bytes, objects+u.Objects
 	}
 	return bytes, objects
-}
-
-// CountKeys returns the number of keys with a current version in a bucket, but at most limit.
-func CountKeys(tx *table.Txn, bucket, limit uint64) (n uint64) {
-	it := table.Keys.Iter(tx, table.U64(bucket))
-	defer it.Close()
-	for ok := it.Seek(nil); ok && n < limit; ok = it.Next() {
-		n++
-	}
-	return n
 }

@@ -75,9 +75,7 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	}
 	if r.SealedSecret != nil {
 		u.SealedSecret = r.SealedSecret
-		head := iamHead(c.tx) // a change of IAM that was confirmed with the old secret must fail
-		c.nextIAM(head)
-		table.IAMHead.Put(c.tx, nil, head)
+		c.nextIAM() // a change of IAM that was confirmed with the old secret must fail
 	}
 	u.ModifiedNs = c.now()
 	table.Users.Put(c.tx, []byte(u.Name), u)
@@ -102,19 +100,14 @@ func (c *call) checkUser(r *ompb.SetUser) error {
 	case !validUserName(r.Name) && !table.Users.Has(c.tx, []byte(r.Name)): // IAM allows more names
 		return ozerr.New(ozerr.InvalidArgument, "invalid user name %q: use 1 to %d printable ASCII characters without "+
 			"space, comma and colon", r.Name, maxUserName)
-	case len(r.GetDisplayName()) > maxDisplayName:
-		return ozerr.New(ozerr.InvalidArgument, "display name of %d bytes exceeds the limit of %d",
-			len(r.GetDisplayName()), maxDisplayName)
 	case !validText(r.GetDisplayName()):
 		return ozerr.New(ozerr.InvalidArgument, "invalid display name %q: it has unprintable characters",
 			r.GetDisplayName())
 	case r.GetEmail() != "" && !validEmail(r.GetEmail()):
 		return ozerr.New(ozerr.InvalidArgument, "invalid e-mail address %q", r.GetEmail())
-	case len(r.SealedSecret) > maxSealed:
-		return ozerr.New(ozerr.InvalidArgument, "secret of %d bytes exceeds the limit of %d",
-			len(r.SealedSecret), maxSealed)
 	}
-	return nil
+	return cmp.Or(checkSize("display name", len(r.GetDisplayName()), maxDisplayName),
+		checkSize("secret", len(r.SealedSecret), maxSealed))
 }
 
 // validUserName reports whether name can be an access key in headers and ARNs.
@@ -172,7 +165,9 @@ func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
 	if u == nil {
 		return nil, noUser(r.Name)
 	}
-	c.deleteUserDocument(u.Name)
+	if name := userDocument + u.Name; table.IAM.Has(c.tx, []byte(name)) {
+		c.deleteIAM(c.nextIAM(), name)
+	}
 	c.removeUser(u)
 	return userResponse(u), nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -12,7 +13,8 @@ type write struct {
 	version   *ompb.KeyInfo   // without dates
 	condition *ompb.Condition // about the current version
 	original  original
-	prepaid   amount // see edit
+	prepaid   amount       // see edit
+	lockedBy  *ompb.Author // likewise
 	event     string
 }
 
@@ -27,7 +29,7 @@ type original struct {
 const maxDate = 1 << 62
 
 // writeVersion dates a new version and adds it to its key, as PutObject does. Its blocks must have been checked.
-func (c *call) writeVersion(b *ompb.BucketInfo, w write) error {
+func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error) {
 	v, why, date := w.version, c.cause(), w.original.modifiedNs
 	if why == byCopy && date == 0 { // it only claims to be a copy, and will have the status of an original
 		why = byClient
@@ -38,16 +40,16 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) error {
 		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(date, c.latest()))
 	}
 	if w.condition != nil {
-		if err := checkCondition(w.condition, c.briefCurrent(b, v.Key)); err != nil {
-			return err
+		if err := precondition.Check(w.condition, c.briefCurrent(b, v.Key)); err != nil {
+			return nil, err
 		}
 	}
 	e, err := c.placeCopy(b, c.addNewest(b, v, w.event), w)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	e.prepaid = w.prepaid
-	return c.change(b, why, e)
+	e.prepaid, e.lockedBy = w.prepaid, w.lockedBy
+	return c.changeKey(b, why, e)
 }
 
 // addNewest returns the edit that makes v the newest version of its key. As in AWS, v gets an id if versioning is
@@ -110,6 +112,6 @@ func (c *call) newMarker(key string) *ompb.KeyInfo {
 // asNewVersion turns a stored version into a new one with the same content and age, and returns it. It is the work of
 // a client then, which no import may delete.
 func asNewVersion(v *ompb.KeyInfo) *ompb.KeyInfo {
-	v.Serial, v.VersionId, v.Imported, v.Replicated = 0, "", false, false
+	v.Serial, v.VersionId, v.FormerId, v.Imported, v.Replicated = 0, "", "", false, false
 	return v
 }

@@ -63,7 +63,7 @@ type DB struct {
 // checkpoint. Applied returns its position, 0 if there never was a Barrier, and the raft log must
 // be replayed from there.
 func Open(dir string, o Options) (*DB, error) {
-	if err := recoverReplace(dir); err != nil {
+	if err := atomicfile.RecoverDir(dir); err != nil {
 		return nil, err
 	}
 	checkpoint, err := readCheckpoint(dir)

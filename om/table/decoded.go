@@ -12,7 +12,7 @@ import (
 type Decoded[M any, P message[M]] struct{ rows Rows[M, P] }
 
 func decodedOf[M any, P message[M]](prefix byte) Decoded[M, P] {
-	return Decoded[M, P]{Rows[M, P]{prefix}}
+	return Decoded[M, P]{rowsOf[M, P](prefix)}
 }
 
 // decodedName names a row of a Decoded table.
@@ -39,6 +39,14 @@ func (d Decoded[M, P]) Get(t *Txn, key []byte) P {
 		t.decoded[decodedName{d.rows.prefix, string(key)}] = row
 	}
 	return row.value.(P)
+}
+
+// GetOrEmpty is Get, but returns an empty message if the row does not exist.
+func (d Decoded[M, P]) GetOrEmpty(t *Txn, key []byte) P {
+	if m := d.Get(t, key); m != nil {
+		return m
+	}
+	return new(M)
 }
 
 // Put stores a row. value belongs to the transaction from then on.

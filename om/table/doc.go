@@ -30,7 +30,7 @@
 //	'l' missing container u64                              SetMissingBlocks
 //	'N' node    node id                                    NodeInfo, without the fields from heartbeats
 //	'I' ids     kind                                       next id u64
-//	'R' result  esc(client), sequence u64                  Response, without the key names of the request
+//	'R' result  esc(client), sequence u64                  Response
 //	'S' session client                                     low u64, last_ns u64
 //	'L' cluster (nothing)                                  cluster id
 //	'X' extra   name                                       data of package raftnode (raft's configuration, time)

@@ -36,7 +36,6 @@ const (
 // Only one row is in memory at a time. The stream gets its end only if the rows agree with their Sum. So an export
 // that lacks rows is never complete, and replaces no older one.
 func (t *Txn) Export(w io.Writer) error {
-	t.Fail(t.behind.wait())
 	p, _ := t.appliedRow()
 	sum := crc32c.New()
 	out := bufio.NewWriterSize(io.MultiWriter(w, sum), 256<<10)
@@ -68,18 +67,12 @@ func (t *Txn) Export(w io.Writer) error {
 // eachVerifiedRow calls f with every row that badger has for a view, and returns their number. If they differ from
 // their Sum, the database fails.
 func (t *Txn) eachVerifiedRow(f func(key, value []byte) error) (count uint64, err error) {
-	it := t.b.NewIterator(badger.IteratorOptions{})
-	defer it.Close()
 	var rows tally
-	var value []byte
-	for it.Rewind(); t.intact() && it.Valid(); it.Next() {
-		if value, err = it.Item().ValueCopy(value); err != nil {
-			return 0, err
-		}
-		if err := rows.add(it.Item().Key(), value); err != nil {
+	for key, value := range t.StoredRows(nil, nil) {
+		if err := rows.add(key, value); err != nil {
 			return 0, t.db.fail(err)
 		}
-		if err := f(it.Item().Key(), value); err != nil {
+		if err := f(key, value); err != nil {
 			return 0, err
 		}
 		count++

@@ -51,13 +51,25 @@ func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *
 func (r Raw) WrittenSince(t *Txn, index uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		// Without AllVersions, the rows that are left out are not taken for a gap in the table.
-		i := t.iterWith(r.prefix, nil, badger.IteratorOptions{SinceTs: index})
-		defer i.Close()
-		i.it.Seek(i.prefix)
-		for more := i.settle(); more; more = more && i.Next() {
-			i.Value(func(v []byte) error { more = yield(i.Key(), v); return nil })
-		}
+		t.iterWith(r.prefix, nil, badger.IteratorOptions{SinceTs: index}).scan(nil, yield)
 	}
+}
+
+// scan passes the rows at and after a key to yield until that returns false, and closes the iterator.
+func (i *Iter) scan(from []byte, yield func(key, value []byte) bool) {
+	defer i.Close()
+	for more := i.Seek(from); more; more = more && i.Next() {
+		i.Value(func(v []byte) error { more = yield(i.Key(), v); return nil })
+	}
+}
+
+// Count returns the number of rows, but at most limit, and closes the iterator.
+func (i *Iter) Count(limit int) (n int) {
+	defer i.Close()
+	for more := limit > 0 && i.Seek(nil); more; more = n < limit && i.Next() {
+		n++
+	}
+	return n
 }
 
 // Close frees the iterator.
@@ -137,7 +149,5 @@ func (i *Iter) Value(f func([]byte) error) {
 		i.t.decode(i.current, i.value, f)
 		return
 	}
-	if err := i.it.Item().Value(func(v []byte) error { i.t.decode(i.current, v, f); return nil }); err != nil {
-		i.t.Fail(err)
-	}
+	i.t.Fail(i.it.Item().Value(func(v []byte) error { i.t.decode(i.current, v, f); return nil }))
 }

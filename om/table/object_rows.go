@@ -136,11 +136,7 @@ func decodeRow(v []byte, info *ompb.KeyInfo) (body, error) {
 // is part of the names of body rows.
 func (k KeyTable) Put(t *Txn, index uint64, row []byte, info *ompb.KeyInfo) {
 	k.Delete(t, row)
-	var b body
-	if len(info.Blocks)+len(info.Parts) > InlinePieces {
-		b = putBody(t, index, info)
-	}
-	k.put(t, row, info, b)
+	k.put(t, row, info, putBody(t, index, info))
 }
 
 // Change stores a changed version in its row. Blocks and parts in body rows stay as they are.
@@ -157,9 +153,7 @@ func (k KeyTable) Extend(t *Txn, index uint64, row []byte, info, more *ompb.KeyI
 		b = b.extend(t, more)
 	} else {
 		info.Blocks, info.Parts = append(info.Blocks, more.Blocks...), append(info.Parts, more.Parts...)
-		if len(info.Blocks)+len(info.Parts) > InlinePieces {
-			b = putBody(t, index, info)
-		}
+		b = putBody(t, index, info)
 	}
 	k.put(t, row, info, b)
 }
@@ -273,7 +267,11 @@ func join(h *ompb.KeyInfo, b body, rest *ompb.KeyInfo) ([]byte, error) {
 	return deterministic.MarshalAppend(v, rest)
 }
 
+// putBody writes the body rows of a version, if its blocks and parts do not fit into the key row.
 func putBody(t *Txn, index uint64, info *ompb.KeyInfo) body {
+	if len(info.Blocks)+len(info.Parts) <= InlinePieces {
+		return body{}
+	}
 	return body{index: index, ordinal: t.Ordinal(index)}.add(t, info)
 }
 

@@ -27,7 +27,7 @@ func TestSumFollowsTheRows(t *testing.T) {
 	dir := testenv.FastTempDir(t)
 	db, model := open(t, dir), map[string]bool{}
 	defer func() { closed(t, db) }()
-	tables := rapid.SampledFrom([]Raw{Raw(Results), Sessions, References, Raw(bodyRows)})
+	tables := rapid.SampledFrom([]Raw{Results.Raw, Sessions, References, bodyRows.Raw})
 	rapid.Check(t, func(r *rapid.T) {
 		for range 5 {
 			tx := db.Update()

@@ -17,9 +17,9 @@ type message[M any] interface {
 }
 
 // Rows is a table whose values are messages M.
-type Rows[M any, P message[M]] struct{ prefix byte }
+type Rows[M any, P message[M]] struct{ Raw }
 
-func rowsOf[M any, P message[M]](prefix byte) Rows[M, P] { return Rows[M, P]{prefix} }
+func rowsOf[M any, P message[M]](prefix byte) Rows[M, P] { return Rows[M, P]{Raw{prefix}} }
 
 // Get returns the row, nil if there is none.
 func (r Rows[M, P]) Get(t *Txn, key []byte) P {
@@ -47,9 +47,6 @@ func (r Rows[M, P]) Shared(t *Txn, key []byte) P {
 	return m
 }
 
-// Has reports whether the row exists.
-func (r Rows[M, P]) Has(t *Txn, key []byte) bool { return t.get(r.key(key), nil) }
-
 // Put stores a row.
 func (r Rows[M, P]) Put(t *Txn, key []byte, m P) { t.putMessage(r.key(key), m) }
 
@@ -62,14 +59,11 @@ func (t *Txn) putMessage(key []byte, m proto.Message) {
 	t.put(key, v)
 }
 
-// Delete removes a row.
-func (r Rows[M, P]) Delete(t *Txn, key []byte) { t.del(r.key(key)) }
-
 // Scan returns the rows with the prefix, in byte order of keys. It starts at the key `from`, or at the
 // first row if `from` is nil. The loop must not write to this table. A key is valid for one iteration.
 func (r Rows[M, P]) Scan(t *Txn, prefix, from []byte) iter.Seq2[[]byte, P] {
 	return func(yield func([]byte, P) bool) {
-		for key, value := range Raw(r).Scan(t, prefix, from) {
+		for key, value := range r.Raw.Scan(t, prefix, from) {
 			m := P(new(M))
 			if err := proto.Unmarshal(value, m); err != nil {
 				t.Fail(err)
@@ -82,17 +76,12 @@ func (r Rows[M, P]) Scan(t *Txn, prefix, from []byte) iter.Seq2[[]byte, P] {
 	}
 }
 
-// Iter returns an iterator over the rows with a prefix. Call Iter.Seek first.
-func (r Rows[M, P]) Iter(t *Txn, prefix []byte) *Iter { return t.iter(r.prefix, prefix) }
-
 // Decode decodes the current row of an Iter of this table.
 func (r Rows[M, P]) Decode(it *Iter) P {
 	m := P(new(M))
 	it.Value(func(v []byte) error { return proto.Unmarshal(v, m) })
 	return m
 }
-
-func (r Rows[M, P]) key(key []byte) []byte { return Raw(r).key(key) }
 
 // Raw is a table whose values are bytes.
 type Raw struct{ prefix byte }
@@ -113,7 +102,7 @@ func (r Raw) Put(t *Txn, key, value []byte) {
 // Has reports whether the row exists.
 func (r Raw) Has(t *Txn, key []byte) bool { return t.get(r.key(key), nil) }
 
-// Iter works like Rows.Iter.
+// Iter returns an iterator over the rows with a prefix. Call Iter.Seek first.
 func (r Raw) Iter(t *Txn, prefix []byte) *Iter { return t.iter(r.prefix, prefix) }
 
 // Delete removes a row.
@@ -121,17 +110,7 @@ func (r Raw) Delete(t *Txn, key []byte) { t.del(r.key(key)) }
 
 // Scan works like Rows.Scan. Values are valid for one iteration too.
 func (r Raw) Scan(t *Txn, prefix, from []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func(key, value []byte) bool) {
-		it := t.iter(r.prefix, prefix)
-		defer it.Close()
-		for ok := it.Seek(from); ok; ok = it.Next() {
-			more := false
-			it.Value(func(v []byte) error { more = yield(it.Key(), v); return nil })
-			if !more {
-				return
-			}
-		}
-	}
+	return func(yield func(key, value []byte) bool) { t.iter(r.prefix, prefix).scan(from, yield) }
 }
 
 func (r Raw) key(key []byte) []byte {

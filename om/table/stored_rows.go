@@ -9,7 +9,7 @@ import (
 // StoredRows returns the rows of a view as badger has them, with the table's byte and the format byte. It begins at the
 // row key from, and ends with the last one that has the prefix. Keys and values are valid for one iteration.
 //
-// StoredRows and StoredRow are for the check of the store. They use no cache, and decode nothing.
+// StoredRows and StoredRow are for exports and for the check of the store. They use no cache, and decode nothing.
 func (t *Txn) StoredRows(prefix, from []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		t.Fail(t.behind.wait())

@@ -401,7 +401,7 @@ func TestReplaceInterrupted(t *testing.T) {
 			set(t, db, uint64(i+1), "who", d)
 			closed(t, db)
 		}
-		if err := os.Rename(dir, oldDir(dir)); err != nil {
+		if err := os.Rename(dir, dir+".old"); err != nil {
 			t.Fatal(err)
 		}
 		want := dir
@@ -415,7 +415,7 @@ func TestReplaceInterrupted(t *testing.T) {
 		if got := value(db, "who"); got != want {
 			t.Errorf("stopped at %d: %s", stop, got)
 		}
-		if _, err := os.Stat(oldDir(dir)); err == nil {
+		if _, err := os.Stat(dir + ".old"); err == nil {
 			t.Error("the old database is still there")
 		}
 		closed(t, db)
@@ -614,4 +614,24 @@ func FuzzImport(f *testing.F) {
 			t.Error("imported almost nothing")
 		}
 	})
+}
+
+func TestWrittenSinceBeginsRightAfterItsIndex(t *testing.T) {
+	db := open(t, t.TempDir())
+	defer closed(t, db)
+	const keys = "abcd"
+	for i, key := range keys {
+		set(t, db, uint64(i+1), string(key), "value")
+	}
+	tx := db.View()
+	defer tx.Discard()
+	for index := range len(keys) + 1 {
+		got := ""
+		for key := range Extra.WrittenSince(tx, uint64(index)) {
+			got += string(key)
+		}
+		if got != keys[index:] {
+			t.Errorf("written after %d: %q, want %q", index, got, keys[index:])
+		}
+	}
 }

@@ -27,7 +27,7 @@ var (
 	Users      = rowsOf[ompb.UserInfo]('a')
 	UserNames  = Raw{'e'}
 	IAM        = rowsOf[ompb.IAMDocument]('i')
-	IAMHead    = rowsOf[ompb.IAMHead]('j')
+	IAMHead    = decodedOf[ompb.IAMHead]('j')
 	Markers    = Raw{'z'}
 	VersionIDs = Raw{'n'}
 	Events     = rowsOf[ompb.EventInfo]('E')

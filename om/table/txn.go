@@ -175,7 +175,7 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 		return false
 	}
 	if value, ok := t.unstored(string(key)); ok {
-		return t.found(key, value, f)
+		return value != nil && t.decode(key, value, f)
 	}
 	if isHot(key[0]) {
 		return t.getHot(key, f)
@@ -213,7 +213,7 @@ func (t *Txn) getHot(key []byte, f func([]byte) error) bool {
 		}
 		t.db.hot.add(key, row.value, t.index)
 	}
-	return t.found(key, row.value, f)
+	return row.value != nil && t.decode(key, row.value, f)
 }
 
 // getCached is get for rows without a buffered write in an Update transaction. There is no other
@@ -226,7 +226,7 @@ func (t *Txn) getCached(key []byte, f func([]byte) error) bool {
 		}
 		t.reads[string(key)] = value
 	}
-	return t.found(key, value, f)
+	return value != nil && t.decode(key, value, f)
 }
 
 // load returns a copy of a row in badger, nil if it does not exist. ok is false after an error.
@@ -242,26 +242,17 @@ func (t *Txn) load(key []byte) (value []byte, ok bool) {
 	return value, t.intact()
 }
 
-// found calls f with a row, unless value is nil, and reports whether the row exists.
-func (t *Txn) found(key, value []byte, f func([]byte) error) bool {
-	if value == nil {
-		return false
-	}
-	t.decode(key, value, f)
-	return t.err == nil
-}
-
-func (t *Txn) decode(key, value []byte, f func([]byte) error) {
-	if len(value) == 0 || value[0] != format {
+// decode calls f, which may be nil, with the value of a row, and reports whether the row is intact.
+func (t *Txn) decode(key, value []byte, f func([]byte) error) bool {
+	switch {
+	case len(value) == 0 || value[0] != format:
 		t.Fail(fmt.Errorf("%w: row %q has an unknown format", ErrCorrupt, key))
-		return
+	case f != nil:
+		if err := f(value[1:]); err != nil {
+			t.Fail(fmt.Errorf("%w: row %q: %v", ErrCorrupt, key, err))
+		}
 	}
-	if f == nil {
-		return
-	}
-	if err := f(value[1:]); err != nil {
-		t.Fail(fmt.Errorf("%w: row %q: %v", ErrCorrupt, key, err))
-	}
+	return t.err == nil
 }
 
 // put stores value, which must start with the format byte. It does not copy value.

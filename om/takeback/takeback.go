@@ -1,6 +1,6 @@
 // Package takeback takes back what a stolen key has done to the settings of buckets and to the locks of versions. It
-// runs on the leader, which reads who has changed what, and proposes the changes that reverse it. No operation of the
-// gateway leads here, so only the admin key can do that.
+// runs on the leader, which reads who has changed what, and proposes the changes that reverse it. The gateway only
+// asks which settings have changed, so only the admin key can take anything back.
 package takeback
 
 import (

@@ -36,7 +36,7 @@ func TestOnlyTheLastDayIsReleased(t *testing.T) {
 func TestFloodOfSettingsEnds(t *testing.T) {
 	for fullDisk, want := range map[bool]int{false: 127, true: 1} {
 		var budgets Budgets
-		req := ompb.New(&ompb.SetBucket{Change: &ompb.SetBucket_Website{Website: make([]byte, 1<<20)}})
+		req := ompb.New(&ompb.SetBucket{Change: &ompb.SetBucket_Document{Document: &ompb.BucketDocument{Kind: "website", Content: make([]byte, 1<<20)}}})
 		accepted, now := 0, time.Now()
 		for accepted < 1000 && budgets.Charge(req, now, fullDisk) == nil {
 			accepted++

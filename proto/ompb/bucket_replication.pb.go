@@ -92,9 +92,10 @@ type ReplicationTarget struct {
 	// not cover existing versions.
 	Unchecked uint64 `protobuf:"varint,20,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// Only in responses.
-	OldestNs      int64  `protobuf:"varint,15,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // time of the oldest row; 0: there is none
-	Failure       string `protobuf:"bytes,16,opt,name=failure,proto3" json:"failure,omitempty"`                    // the key and the error of the first failed row
-	Trouble       string `protobuf:"bytes,17,opt,name=trouble,proto3" json:"trouble,omitempty"`                    // why nothing can be sent at present
+	OldestNs      int64  `protobuf:"varint,15,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"`                // time of the oldest row; 0: there is none
+	Failure       string `protobuf:"bytes,16,opt,name=failure,proto3" json:"failure,omitempty"`                                   // the key and the error of the first failed row
+	Trouble       string `protobuf:"bytes,17,opt,name=trouble,proto3" json:"trouble,omitempty"`                                   // why nothing can be sent at present
+	LostDeletions bool   `protobuf:"varint,21,opt,name=lost_deletions,json=lostDeletions,proto3" json:"lost_deletions,omitempty"` // it may have missed deletions that were evicted from the history, so no undo can send them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +268,13 @@ func (x *ReplicationTarget) GetTrouble() string {
 		return x.Trouble
 	}
 	return ""
+}
+
+func (x *ReplicationTarget) GetLostDeletions() bool {
+	if x != nil {
+		return x.LostDeletions
+	}
+	return false
 }
 
 type TargetAddress struct {
@@ -928,7 +936,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\n" +
 	"\x1dompb/bucket_replication.proto\x12\bozone.om\"K\n" +
 	"\x12ReplicationTargets\x125\n" +
-	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\x89\x05\n" +
+	"\atargets\x18\x01 \x03(\v2\x1b.ozone.om.ReplicationTargetR\atargets\"\xb0\x05\n" +
 	"\x11ReplicationTarget\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12#\n" +
@@ -951,7 +959,8 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\tunchecked\x18\x14 \x01(\x04R\tunchecked\x12\x1b\n" +
 	"\toldest_ns\x18\x0f \x01(\x03R\boldestNs\x12\x18\n" +
 	"\afailure\x18\x10 \x01(\tR\afailure\x12\x18\n" +
-	"\atrouble\x18\x11 \x01(\tR\atrouble\"\xdd\x01\n" +
+	"\atrouble\x18\x11 \x01(\tR\atrouble\x12%\n" +
+	"\x0elost_deletions\x18\x15 \x01(\bR\rlostDeletions\"\xdd\x01\n" +
 	"\rTargetAddress\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +

@@ -4579,8 +4579,6 @@ type SetBucket struct {
 	//	*SetBucket_Encryption
 	//	*SetBucket_Document
 	//	*SetBucket_Owner
-	//	*SetBucket_Website
-	//	*SetBucket_Logging
 	//	*SetBucket_ReplicationConfig
 	//	*SetBucket_UndoWindowNs
 	//	*SetBucket_SnapshotSchedule
@@ -4741,24 +4739,6 @@ func (x *SetBucket) GetOwner() string {
 	return ""
 }
 
-func (x *SetBucket) GetWebsite() []byte {
-	if x != nil {
-		if x, ok := x.Change.(*SetBucket_Website); ok {
-			return x.Website
-		}
-	}
-	return nil
-}
-
-func (x *SetBucket) GetLogging() []byte {
-	if x != nil {
-		if x, ok := x.Change.(*SetBucket_Logging); ok {
-			return x.Logging
-		}
-	}
-	return nil
-}
-
 func (x *SetBucket) GetReplicationConfig() *ReplicationConfig {
 	if x != nil {
 		if x, ok := x.Change.(*SetBucket_ReplicationConfig); ok {
@@ -4841,14 +4821,6 @@ type SetBucket_Owner struct {
 	Owner string `protobuf:"bytes,17,opt,name=owner,proto3,oneof"`
 }
 
-type SetBucket_Website struct {
-	Website []byte `protobuf:"bytes,170,opt,name=website,proto3,oneof"` // content of the document of that kind; empty removes it
-}
-
-type SetBucket_Logging struct {
-	Logging []byte `protobuf:"bytes,171,opt,name=logging,proto3,oneof"` // likewise
-}
-
 type SetBucket_ReplicationConfig struct {
 	ReplicationConfig *ReplicationConfig `protobuf:"bytes,200,opt,name=replication_config,json=replicationConfig,proto3,oneof"`
 }
@@ -4882,10 +4854,6 @@ func (*SetBucket_Encryption) isSetBucket_Change() {}
 func (*SetBucket_Document) isSetBucket_Change() {}
 
 func (*SetBucket_Owner) isSetBucket_Change() {}
-
-func (*SetBucket_Website) isSetBucket_Change() {}
-
-func (*SetBucket_Logging) isSetBucket_Change() {}
 
 func (*SetBucket_ReplicationConfig) isSetBucket_Change() {}
 
@@ -5904,7 +5872,7 @@ type KeyInfo struct {
 	// Order among the versions of the key: the date of a copy from another store, and otherwise a time after that of
 	// the newest version. The serial breaks ties.
 	OrderNs int64 `protobuf:"fixed64,24,opt,name=order_ns,json=orderNs,proto3" json:"order_ns,omitempty"`
-	// Content: a number that om gives to each upload and each append. A rename and an undo keep it.
+	// Content: a number that om gives to each upload and each append. An undo keeps it.
 	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
 	// itself keep them.
@@ -5917,6 +5885,7 @@ type KeyInfo struct {
 	Writer          string        `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
 	ByUndo          bool          `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
 	AddedBy         string        `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who added it at added_index; "": the writer
+	FormerId        string        `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                       // the id that another version had taken when an undo put this one back
 	LockChanges     []*LockChange `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -6186,6 +6155,13 @@ func (x *KeyInfo) GetByUndo() bool {
 func (x *KeyInfo) GetAddedBy() string {
 	if x != nil {
 		return x.AddedBy
+	}
+	return ""
+}
+
+func (x *KeyInfo) GetFormerId() string {
+	if x != nil {
+		return x.FormerId
 	}
 	return ""
 }
@@ -7521,7 +7497,6 @@ func (x *DeleteResults) GetResults() []*DeleteResult {
 
 type DeleteResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Error         *commonpb.Error        `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Existed       bool                   `protobuf:"varint,3,opt,name=existed,proto3" json:"existed,omitempty"`
 	VersionId     string                 `protobuf:"bytes,4,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`           // the version that was removed, or the delete marker that was added
@@ -7559,13 +7534,6 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{54}
-}
-
-func (x *DeleteResult) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
 }
 
 func (x *DeleteResult) GetError() *commonpb.Error {
@@ -8333,8 +8301,7 @@ type UploadInfo struct {
 	// Set once completed: an identical Complete gets the same response for a day.
 	CompletedNs     int64       `protobuf:"varint,9,opt,name=completed_ns,json=completedNs,proto3" json:"completed_ns,omitempty"`
 	CompletedDigest []byte      `protobuf:"bytes,10,opt,name=completed_digest,json=completedDigest,proto3" json:"completed_digest,omitempty"` // of the part list that won
-	CompletedEtag   string      `protobuf:"bytes,11,opt,name=completed_etag,json=completedEtag,proto3" json:"completed_etag,omitempty"`
-	CompletedKey    *KeyInfo    `protobuf:"bytes,12,opt,name=completed_key,json=completedKey,proto3" json:"completed_key,omitempty"` // the response to repeat: no blocks, parts or metadata
+	CompletedKey    *KeyInfo    `protobuf:"bytes,12,opt,name=completed_key,json=completedKey,proto3" json:"completed_key,omitempty"`          // the response to repeat: no blocks, parts or metadata
 	Acl             *ACL        `protobuf:"bytes,13,opt,name=acl,proto3" json:"acl,omitempty"`
 	Retention       *Retention  `protobuf:"bytes,14,opt,name=retention,proto3" json:"retention,omitempty"`
 	LegalHold       bool        `protobuf:"varint,15,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
@@ -8342,6 +8309,7 @@ type UploadInfo struct {
 	GatewayChecksum string      `protobuf:"bytes,160,opt,name=gateway_checksum,json=gatewayChecksum,proto3" json:"gateway_checksum,omitempty"` // as in CreateUpload
 	VersionId       string      `protobuf:"bytes,170,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`                   // likewise
 	Initiator       string      `protobuf:"bytes,172,opt,name=initiator,proto3" json:"initiator,omitempty"`                                    // likewise
+	CreatedBy       *Author     `protobuf:"bytes,17,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8446,13 +8414,6 @@ func (x *UploadInfo) GetCompletedDigest() []byte {
 	return nil
 }
 
-func (x *UploadInfo) GetCompletedEtag() string {
-	if x != nil {
-		return x.CompletedEtag
-	}
-	return ""
-}
-
 func (x *UploadInfo) GetCompletedKey() *KeyInfo {
 	if x != nil {
 		return x.CompletedKey
@@ -8507,6 +8468,13 @@ func (x *UploadInfo) GetInitiator() string {
 		return x.Initiator
 	}
 	return ""
+}
+
+func (x *UploadInfo) GetCreatedBy() *Author {
+	if x != nil {
+		return x.CreatedBy
+	}
+	return nil
 }
 
 type GetUpload struct {
@@ -15858,10 +15826,9 @@ type HistoryInfo struct {
 	// Of a deleted bucket, also in the response to UndeleteBucket:
 	DeletedNs int64  `protobuf:"varint,9,opt,name=deleted_ns,json=deletedNs,proto3" json:"deleted_ns,omitempty"`
 	DeletedBy string `protobuf:"bytes,10,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`
-	// The At.index before the deletions that emptied the bucket, and the time of the first. These are
+	// The At.index before the deletions that emptied the bucket. These are
 	// the last deletions without a pause of more than a minute.
 	EmptiedIndex  uint64 `protobuf:"varint,11,opt,name=emptied_index,json=emptiedIndex,proto3" json:"emptied_index,omitempty"`
-	EmptiedNs     int64  `protobuf:"varint,12,opt,name=emptied_ns,json=emptiedNs,proto3" json:"emptied_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15976,13 +15943,6 @@ func (x *HistoryInfo) GetDeletedBy() string {
 func (x *HistoryInfo) GetEmptiedIndex() uint64 {
 	if x != nil {
 		return x.EmptiedIndex
-	}
-	return 0
-}
-
-func (x *HistoryInfo) GetEmptiedNs() int64 {
-	if x != nil {
-		return x.EmptiedNs
 	}
 	return 0
 }
@@ -16394,15 +16354,17 @@ func (x *PlanUndo) GetLastVersions() bool {
 
 type UndoPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Steps         []*UndoStep            `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                               // may be empty although more pages follow
-	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                 // empty on the last page
-	Incomplete    bool                   `protobuf:"varint,340,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                  // versions of that state may have been dropped
-	ShortLived    *KeySample             `protobuf:"bytes,470,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // keys that were left out, see PlanUndo.short_lived
-	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                             // keys that stay because they were created after `at`, and that were overwritten
-	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                             // keys of a deleted bucket that stay away, because the new one has another object there
-	Shared        *KeySample             `protobuf:"bytes,621,opt,name=shared,proto3" json:"shared,omitempty"`                           // keys that `by` and another user have changed, and that keep the change of the other
-	Relabelled    *KeySample             `protobuf:"bytes,3,opt,name=relabelled,proto3" json:"relabelled,omitempty"`                     // keys with an object of `at` whose tags or ACL have changed since, and stay so
-	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`         // the raft indexes of PlanUndo.at and PlanUndo.until
+	Steps         []*UndoStep            `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                       // may be empty although more pages follow
+	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                         // empty on the last page
+	Incomplete    bool                   `protobuf:"varint,340,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                          // versions of that state may have been dropped
+	ShortLived    *KeySample             `protobuf:"bytes,470,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`         // keys that were left out, see PlanUndo.short_lived
+	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                                     // keys that stay because they were created after `at`, and that were overwritten
+	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                                     // keys of a deleted bucket that stay away, because the new one has another object there
+	Shared        *KeySample             `protobuf:"bytes,621,opt,name=shared,proto3" json:"shared,omitempty"`                                   // keys that `by` and another user have changed, and that keep the change of the other
+	Relabelled    *KeySample             `protobuf:"bytes,3,opt,name=relabelled,proto3" json:"relabelled,omitempty"`                             // keys with an object of `at` whose tags or ACL have changed since, and stay so
+	LostVersions  bool                   `protobuf:"varint,4,opt,name=lost_versions,json=lostVersions,proto3" json:"lost_versions,omitempty"`    // noncurrent versions of that moment may have been dropped
+	LostDeletions bool                   `protobuf:"varint,5,opt,name=lost_deletions,json=lostDeletions,proto3" json:"lost_deletions,omitempty"` // an exact undo cannot send all deletions that the targets of replication have missed
+	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                 // the raft indexes of PlanUndo.at and PlanUndo.until
 	UntilIndex    uint64                 `protobuf:"varint,811,opt,name=until_index,json=untilIndex,proto3" json:"until_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -16492,6 +16454,20 @@ func (x *UndoPlan) GetRelabelled() *KeySample {
 		return x.Relabelled
 	}
 	return nil
+}
+
+func (x *UndoPlan) GetLostVersions() bool {
+	if x != nil {
+		return x.LostVersions
+	}
+	return false
+}
+
+func (x *UndoPlan) GetLostDeletions() bool {
+	if x != nil {
+		return x.LostDeletions
+	}
+	return false
 }
 
 func (x *UndoPlan) GetAtIndex() uint64 {
@@ -19283,9 +19259,8 @@ type BucketHistory struct {
 	OldestNs       int64       `protobuf:"varint,8,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"`
 	Pins           []uint64    `protobuf:"varint,9,rep,packed,name=pins,proto3" json:"pins,omitempty"` // the indexes of the snapshots and of the forks being copied, sorted
 	Snapshots      uint32      `protobuf:"varint,10,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
-	SweptTo        []byte      `protobuf:"bytes,11,opt,name=swept_to,json=sweptTo,proto3" json:"swept_to,omitempty"`                 // the name of a removal; the earlier ones are left because they are pinned
-	EmptiedIndex   uint64      `protobuf:"varint,12,opt,name=emptied_index,json=emptiedIndex,proto3" json:"emptied_index,omitempty"` // as in HistoryInfo
-	EmptiedNs      int64       `protobuf:"varint,13,opt,name=emptied_ns,json=emptiedNs,proto3" json:"emptied_ns,omitempty"`
+	SweptTo        []byte      `protobuf:"bytes,11,opt,name=swept_to,json=sweptTo,proto3" json:"swept_to,omitempty"`                         // the name of a removal; the earlier ones are left because they are pinned
+	EmptiedIndex   uint64      `protobuf:"varint,12,opt,name=emptied_index,json=emptiedIndex,proto3" json:"emptied_index,omitempty"`         // as in HistoryInfo
 	LastDeletionNs int64       `protobuf:"varint,14,opt,name=last_deletion_ns,json=lastDeletionNs,proto3" json:"last_deletion_ns,omitempty"` // 0 after an undelete
 	ForkedFrom     string      `protobuf:"bytes,15,opt,name=forked_from,json=forkedFrom,proto3" json:"forked_from,omitempty"`
 	ExpiresNs      int64       `protobuf:"varint,470,opt,name=expires_ns,json=expiresNs,proto3" json:"expires_ns,omitempty"` // as in HistoryInfo
@@ -19416,13 +19391,6 @@ func (x *BucketHistory) GetSweptTo() []byte {
 func (x *BucketHistory) GetEmptiedIndex() uint64 {
 	if x != nil {
 		return x.EmptiedIndex
-	}
-	return 0
-}
-
-func (x *BucketHistory) GetEmptiedNs() int64 {
-	if x != nil {
-		return x.EmptiedNs
 	}
 	return 0
 }
@@ -20489,7 +20457,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03uri\x18\x02 \x01(\tR\x03uri\x12\x1e\n" +
 	"\n" +
 	"permission\x18\x03 \x01(\tR\n" +
-	"permission\"\x8e\a\n" +
+	"permission\"\xd4\x06\n" +
 	"\tSetBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12 \n" +
@@ -20509,9 +20477,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"encryption\x18\x0f \x01(\v2\x1b.ozone.om.DefaultEncryptionH\x00R\n" +
 	"encryption\x126\n" +
 	"\bdocument\x18\x10 \x01(\v2\x18.ozone.om.BucketDocumentH\x00R\bdocument\x12\x16\n" +
-	"\x05owner\x18\x11 \x01(\tH\x00R\x05owner\x12\x1b\n" +
-	"\awebsite\x18\xaa\x01 \x01(\fH\x00R\awebsite\x12\x1b\n" +
-	"\alogging\x18\xab\x01 \x01(\fH\x00R\alogging\x12M\n" +
+	"\x05owner\x18\x11 \x01(\tH\x00R\x05owner\x12M\n" +
 	"\x12replication_config\x18\xc8\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigH\x00R\x11replicationConfig\x12'\n" +
 	"\x0eundo_window_ns\x18\xdc\x01 \x01(\x03H\x00R\fundoWindowNs\x12J\n" +
 	"\x11snapshot_schedule\x18\xdd\x01 \x01(\v2\x1a.ozone.om.SnapshotScheduleH\x00R\x10snapshotSchedule\x12(\n" +
@@ -20616,7 +20582,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xa2\t\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xbf\t\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -20664,7 +20630,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10relabelled_index\x18( \x01(\x04R\x0frelabelledIndex\x12\x16\n" +
 	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
 	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\x12\x19\n" +
-	"\badded_by\x18  \x01(\tR\aaddedBy\x128\n" +
+	"\badded_by\x18  \x01(\tR\aaddedBy\x12\x1b\n" +
+	"\tformer_id\x18) \x01(\tR\bformerId\x128\n" +
 	"\flock_changes\x18\xaa\x06 \x03(\v2\x14.ozone.om.LockChangeR\vlockChanges\"P\n" +
 	"\aAppends\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\rR\x05parts\x12\x12\n" +
@@ -20796,9 +20763,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"modifiedNs\x12\x1c\n" +
 	"\tmarker_id\x18\xab\x01 \x01(\tR\bmarkerId\"A\n" +
 	"\rDeleteResults\x120\n" +
-	"\aresults\x18\x01 \x03(\v2\x16.ozone.om.DeleteResultR\aresults\"\xcc\x01\n" +
-	"\fDeleteResult\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
+	"\aresults\x18\x01 \x03(\v2\x16.ozone.om.DeleteResultR\aresults\"\xba\x01\n" +
+	"\fDeleteResult\x12)\n" +
 	"\x05error\x18\x02 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12\x18\n" +
 	"\aexisted\x18\x03 \x01(\bR\aexisted\x12\x1d\n" +
 	"\n" +
@@ -20889,7 +20855,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10gateway_checksum\x18\xa0\x01 \x01(\tR\x0fgatewayChecksum\x12\x1e\n" +
 	"\n" +
 	"version_id\x18\xaa\x01 \x01(\tR\tversionId\x12\x1d\n" +
-	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\xde\x05\n" +
+	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\xe8\x05\n" +
 	"\n" +
 	"UploadInfo\x12\x1b\n" +
 	"\tupload_id\x18\x01 \x01(\tR\buploadId\x12\x10\n" +
@@ -20902,8 +20868,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06bucket\x18\b \x01(\v2\x14.ozone.om.BucketInfoR\x06bucket\x12!\n" +
 	"\fcompleted_ns\x18\t \x01(\x03R\vcompletedNs\x12)\n" +
 	"\x10completed_digest\x18\n" +
-	" \x01(\fR\x0fcompletedDigest\x12%\n" +
-	"\x0ecompleted_etag\x18\v \x01(\tR\rcompletedEtag\x126\n" +
+	" \x01(\fR\x0fcompletedDigest\x126\n" +
 	"\rcompleted_key\x18\f \x01(\v2\x11.ozone.om.KeyInfoR\fcompletedKey\x12\x1f\n" +
 	"\x03acl\x18\r \x01(\v2\r.ozone.om.ACLR\x03acl\x121\n" +
 	"\tretention\x18\x0e \x01(\v2\x13.ozone.om.RetentionR\tretention\x12\x1d\n" +
@@ -20915,7 +20880,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10gateway_checksum\x18\xa0\x01 \x01(\tR\x0fgatewayChecksum\x12\x1e\n" +
 	"\n" +
 	"version_id\x18\xaa\x01 \x01(\tR\tversionId\x12\x1d\n" +
-	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\x88\x01\n" +
+	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\x12/\n" +
+	"\n" +
+	"created_by\x18\x11 \x01(\v2\x10.ozone.om.AuthorR\tcreatedBy\"\x88\x01\n" +
 	"\tGetUpload\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
@@ -21601,7 +21568,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\atime_ns\x18\x01 \x01(\x03H\x00R\x06timeNs\x12\x1c\n" +
 	"\bsnapshot\x18\x02 \x01(\tH\x00R\bsnapshot\x12\x16\n" +
 	"\x05index\x18\x03 \x01(\x04H\x00R\x05indexB\a\n" +
-	"\x05point\"\xb7\x03\n" +
+	"\x05point\"\x98\x03\n" +
 	"\vHistoryInfo\x12\x1b\n" +
 	"\twindow_ns\x18\x01 \x01(\x03R\bwindowNs\x12%\n" +
 	"\x0edefault_window\x18\x02 \x01(\bR\rdefaultWindow\x12\x1b\n" +
@@ -21619,9 +21586,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"deleted_by\x18\n" +
 	" \x01(\tR\tdeletedBy\x12#\n" +
-	"\remptied_index\x18\v \x01(\x04R\femptiedIndex\x12\x1d\n" +
-	"\n" +
-	"emptied_ns\x18\f \x01(\x03R\temptiedNs\"\xc3\x01\n" +
+	"\remptied_index\x18\v \x01(\x04R\femptiedIndex\"\xc3\x01\n" +
 	"\rListAccidents\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x16\n" +
@@ -21660,7 +21625,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
 	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\x12$\n" +
-	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\x99\x03\n" +
+	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\xe5\x03\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -21674,7 +21639,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06shared\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\x06shared\x123\n" +
 	"\n" +
 	"relabelled\x18\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
-	"relabelled\x12\x1a\n" +
+	"relabelled\x12#\n" +
+	"\rlost_versions\x18\x04 \x01(\bR\flostVersions\x12%\n" +
+	"\x0elost_deletions\x18\x05 \x01(\bR\rlostDeletions\x12\x1a\n" +
 	"\bat_index\x18\xaa\x06 \x01(\x04R\aatIndex\x12 \n" +
 	"\vuntil_index\x18\xab\x06 \x01(\x04R\n" +
 	"untilIndex\"7\n" +
@@ -21933,7 +21900,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vlast_second\x18\x04 \x01(\x03R\n" +
 	"lastSecond\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\xd1\a\n" +
+	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\xb2\a\n" +
 	"\rBucketHistory\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12 \n" +
@@ -21947,9 +21914,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tsnapshots\x18\n" +
 	" \x01(\rR\tsnapshots\x12\x19\n" +
 	"\bswept_to\x18\v \x01(\fR\asweptTo\x12#\n" +
-	"\remptied_index\x18\f \x01(\x04R\femptiedIndex\x12\x1d\n" +
-	"\n" +
-	"emptied_ns\x18\r \x01(\x03R\temptiedNs\x12(\n" +
+	"\remptied_index\x18\f \x01(\x04R\femptiedIndex\x12(\n" +
 	"\x10last_deletion_ns\x18\x0e \x01(\x03R\x0elastDeletionNs\x12\x1f\n" +
 	"\vforked_from\x18\x0f \x01(\tR\n" +
 	"forkedFrom\x12\x1e\n" +
@@ -22534,165 +22499,166 @@ var file_ompb_om_proto_depIdxs = []int32{
 	27,  // 257: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
 	45,  // 258: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
 	46,  // 259: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	14,  // 260: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 261: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 262: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	248, // 263: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 264: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	248, // 265: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 266: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 267: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 268: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 269: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 270: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 271: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 272: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 273: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 274: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 275: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 276: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	221, // 277: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	78,  // 278: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	251, // 279: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	249, // 280: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	250, // 281: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	251, // 282: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	251, // 283: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	248, // 284: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	252, // 285: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 286: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	250, // 287: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	252, // 288: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 289: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 290: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	249, // 291: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 292: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	222, // 293: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 294: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	223, // 295: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	224, // 296: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	225, // 297: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 298: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 299: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 300: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 301: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 302: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 303: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 304: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	226, // 305: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	227, // 306: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 307: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	251, // 308: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 309: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 310: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 311: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	249, // 312: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 313: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 314: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 315: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	112, // 316: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 317: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 318: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	253, // 319: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 320: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 321: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 322: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 323: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 324: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	254, // 325: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	3,   // 326: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 327: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	250, // 328: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	252, // 329: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	249, // 330: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	250, // 331: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	141, // 332: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	251, // 333: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	142, // 334: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	147, // 335: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 336: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	155, // 337: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	154, // 338: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	154, // 339: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	160, // 340: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 341: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 342: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	161, // 343: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	188, // 344: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 345: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	168, // 346: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	169, // 347: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 348: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	165, // 349: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	165, // 350: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	173, // 351: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	172, // 352: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	172, // 353: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	172, // 354: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	172, // 355: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	172, // 356: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	174, // 357: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 358: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	241, // 359: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	174, // 360: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 361: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 362: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	241, // 363: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 364: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 365: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 366: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 367: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 368: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 369: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 370: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 371: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 372: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 373: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 374: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 375: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 376: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 377: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 378: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 379: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 380: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 381: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 382: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 383: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 384: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	213, // 385: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	244, // 386: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	198, // 387: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	199, // 388: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 389: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	165, // 390: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	165, // 391: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	228, // 392: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	229, // 393: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	198, // 394: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 395: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 396: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	230, // 397: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 398: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	231, // 399: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 400: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 401: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 402: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	255, // 403: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 404: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 405: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 406: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	241, // 407: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	198, // 408: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	203, // 409: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	203, // 410: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	256, // 411: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	256, // 412: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 413: ozone.om.operation:type_name -> ozone.om.Operation
-	414, // [414:414] is the sub-list for method output_type
-	414, // [414:414] is the sub-list for method input_type
-	413, // [413:414] is the sub-list for extension type_name
-	411, // [411:413] is the sub-list for extension extendee
-	0,   // [0:411] is the sub-list for field type_name
+	198, // 260: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 261: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 262: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 263: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	248, // 264: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 265: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	248, // 266: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 267: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 268: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 269: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 270: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 271: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 272: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 273: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 274: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 275: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 276: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 277: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	221, // 278: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	78,  // 279: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	251, // 280: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	249, // 281: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	250, // 282: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	251, // 283: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	251, // 284: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	248, // 285: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	252, // 286: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 287: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	250, // 288: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	252, // 289: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 290: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 291: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	249, // 292: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 293: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	222, // 294: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 295: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	223, // 296: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	224, // 297: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	225, // 298: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 299: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 300: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 301: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 302: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 303: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 304: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 305: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	226, // 306: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	227, // 307: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 308: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	251, // 309: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 310: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 311: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 312: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	249, // 313: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 314: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 315: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 316: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	112, // 317: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 318: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 319: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	253, // 320: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 321: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 322: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 323: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 324: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 325: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	254, // 326: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	3,   // 327: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 328: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	250, // 329: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	252, // 330: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	249, // 331: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	250, // 332: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	141, // 333: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	251, // 334: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	142, // 335: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	147, // 336: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 337: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	155, // 338: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	154, // 339: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	154, // 340: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	160, // 341: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 342: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 343: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	161, // 344: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	188, // 345: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 346: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	168, // 347: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	169, // 348: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 349: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	165, // 350: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	165, // 351: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	173, // 352: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	172, // 353: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	172, // 354: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	172, // 355: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	172, // 356: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	172, // 357: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	174, // 358: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 359: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	241, // 360: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	174, // 361: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 362: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 363: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	241, // 364: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 365: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 366: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 367: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 368: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 369: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 370: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 371: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 372: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 373: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 374: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 375: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 376: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 377: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 378: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 379: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 380: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 381: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 382: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 383: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 384: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 385: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	213, // 386: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	244, // 387: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	198, // 388: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	199, // 389: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 390: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	165, // 391: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	165, // 392: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	228, // 393: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	229, // 394: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	198, // 395: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 396: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 397: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	230, // 398: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 399: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	231, // 400: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 401: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 402: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 403: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	255, // 404: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 405: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 406: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 407: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	241, // 408: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	198, // 409: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	203, // 410: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	203, // 411: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	256, // 412: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	256, // 413: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 414: ozone.om.operation:type_name -> ozone.om.Operation
+	415, // [415:415] is the sub-list for method output_type
+	415, // [415:415] is the sub-list for method input_type
+	414, // [414:415] is the sub-list for extension type_name
+	412, // [412:414] is the sub-list for extension extendee
+	0,   // [0:412] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22879,8 +22845,6 @@ func file_ompb_om_proto_init() {
 		(*SetBucket_Encryption)(nil),
 		(*SetBucket_Document)(nil),
 		(*SetBucket_Owner)(nil),
-		(*SetBucket_Website)(nil),
-		(*SetBucket_Logging)(nil),
 		(*SetBucket_ReplicationConfig)(nil),
 		(*SetBucket_UndoWindowNs)(nil),
 		(*SetBucket_SnapshotSchedule)(nil),

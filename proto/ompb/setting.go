@@ -50,10 +50,6 @@ func (b *BucketInfo) Property(name string, d *BucketDocument) *SetBucket {
 		change = &SetBucket_Encryption{cmp.Or(b.Encryption, none)}
 	case "redundancy":
 		change = &SetBucket_ReplicationConfig{&ReplicationConfig{Replication: b.Replication, Scheme: b.Scheme}}
-	case "website":
-		change = &SetBucket_Website{d.GetContent()}
-	case "logging":
-		change = &SetBucket_Logging{d.GetContent()}
 	default:
 		document := &BucketDocument{Kind: name, Content: d.GetContent(), Principals: d.GetPrincipals()}
 		change = &SetBucket_Document{document}

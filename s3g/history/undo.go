@@ -63,6 +63,9 @@ type undoPage struct {
 	Incomplete        bool   // see client.UndoPlan
 	ShortLived, Newer client.KeySample
 	Relabelled        client.KeySample
+	LostVersions      bool
+	LostDeletions     bool
+	bucketChanges
 }
 
 // change is a change of a key that is undone.
@@ -92,6 +95,10 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
 		Incomplete: plan.Incomplete, ShortLived: plan.ShortLived, Newer: plan.Newer, Relabelled: plan.Relabelled,
+		LostVersions: plan.LostVersions, LostDeletions: plan.LostDeletions,
+	}
+	if page.bucketChanges, err = s.findBucketChanges(r, o); err != nil {
+		return err
 	}
 	var allowed []client.UndoStep
 	var results []*change // of these

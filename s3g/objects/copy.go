@@ -179,6 +179,11 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 	if !sharable(from, spec) || !s.Classes.suits(from, to, o.Meta.StorageClass) {
 		return s.copyBytes(r, from, customer, spec, o)
 	}
+	if wrong, err := s.hasWrongETag(r, from); err != nil {
+		return client.Object{}, err
+	} else if wrong {
+		return s.copyBytes(r, from, customer, spec, o)
+	}
 	o.SourceCondition.IfGeneration = from.Generation
 	if o.Encryption, err = s.rewrapped(r, from.Encryption, customer, spec); err != nil {
 		return client.Object{}, err
@@ -246,17 +251,23 @@ func (s *Service) copiedChecksums(r *request.Request, from *client.Object,
 	if asked == "" || has {
 		return nil, nil
 	}
-	body, done, err := s.readSource(r, from, customer, span{0, from.Size}, asked)
+	digests, err := s.digestSource(r, from, customer, asked)
+	return digests.Checksums, err
+}
+
+// digestSource reads the source of a copy, and returns its MD5 and its checksum with that algorithm.
+func (s *Service) digestSource(r *request.Request, from *client.Object, customer *encryption.CustomerKey,
+	algorithm string) (client.Digests, error) {
+	body, done, err := s.readSource(r, from, customer, span{0, from.Size}, algorithm)
 	if err != nil {
-		return nil, err
+		return client.Digests{}, err
 	}
 	defer done()
 	if _, err := io.Copy(io.Discard, body); err != nil {
-		return nil, err
+		return client.Digests{}, err
 	}
 	var plain *encryption.Encrypter
-	digests, err := plain.Digests(body)
-	return digests.Checksums, err
+	return plain.Digests(body)
 }
 
 // readSource returns a range of the source of a copy as a body that computes the checksum with that algorithm. done

@@ -196,7 +196,7 @@ func Summary(t client.Target) string {
 		state = fmt.Sprintf("copying existing objects, %d changes waiting", t.Waiting)
 	case !t.Oldest.IsZero():
 		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
-	case t.Doubt != "" || t.LeftOut > 0:
+	case t.Doubt != "" || t.LeftOut > 0 || t.LostDeletions:
 		state = "nothing waits"
 	}
 	if t.Doubt != "" {
@@ -208,6 +208,9 @@ func Summary(t client.Target) string {
 	if t.LeftOut > 0 {
 		state += fmt.Sprintf("; %d copies from other stores were left out: a resync sends those that the target lacks",
 			t.LeftOut)
+	}
+	if t.LostDeletions {
+		state += "; it may still have versions that were deleted here"
 	}
 	if t.Trouble != "" {
 		state += "; " + t.Trouble

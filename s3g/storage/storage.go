@@ -93,6 +93,7 @@ type History interface {
 	PlanUndo(ctx context.Context, ref client.BucketRef, o client.UndoOptions) (client.UndoPlan, error)
 	Restore(ctx context.Context, ref client.BucketRef, steps []client.UndoStep,
 		expectedOwner string) (client.Restored, error)
+	ChangedSettings(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]string, error)
 	ListAccidents(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]client.Accident, error)
 	ForkBucket(ctx context.Context, source client.BucketRef, o client.ForkOptions) (client.Bucket, error)
 	ListDeletedBuckets(ctx context.Context, ref client.BucketRef, owner string) ([]client.Bucket, error)

@@ -209,3 +209,19 @@ func Join(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) 
 	}
 	return joined
 }
+
+// CheckListed checks that the completion of an upload repeats the checksum of every part, which AWS
+// requires for composite checksums.
+func CheckListed(u *ompb.UploadInfo, listed []*ompb.Part) error {
+	if u.ChecksumAlgorithm == "" || TypeOrDefault(u.ChecksumAlgorithm, u.ChecksumType) != Composite {
+		return nil
+	}
+	for _, p := range listed {
+		if Value(p.Checksums, u.ChecksumAlgorithm) == "" {
+			return ozerr.New(ozerr.InvalidRequest, "The upload was created using a %s checksum. The "+
+				"complete request must include the checksum for each part. It was missing for part %d in the request.",
+				strings.ToLower(u.ChecksumAlgorithm), p.Number)
+		}
+	}
+	return nil
+}

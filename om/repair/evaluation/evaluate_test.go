@@ -123,6 +123,8 @@ func TestEvaluate(t *testing.T) {
 		{name: "the only replica damaged", replicas: "a unhealthy", with: "one", health: Unhealthy, actions: "repair a"},
 		{name: "damaged one too many", replicas: "a closed, b closed, c closed, d unhealthy", health: Healthy, actions: "remove d"},
 		{name: "contents differ", replicas: "a closed=1, b closed=1, c closed=2", health: Healthy, actions: "repair a; repair b; repair c"},
+		{name: "the middle content differs", replicas: "a closed=1, b closed=2, c closed=1", health: Healthy, actions: "repair a; repair b; repair c"},
+		{name: "too many, a middle one differs", replicas: "a closed, b closed blocks=4, c closed, d closed", health: Healthy, actions: "repair a; repair b; repair c; repair d"},
 		{name: "contents differ just now", replicas: "a closed=1, b closed=1, c closed=2", with: "unsettled", health: Healthy},
 		{name: "contents differ, some verified", replicas: "a closed=1 verified, b closed=1, c closed=2 verified", health: Healthy, actions: "repair b"},
 		{name: "contents differ, all verified", replicas: "a closed=1 verified, b closed=1 verified, c closed=2 verified", health: Healthy},

@@ -32,8 +32,8 @@ export async function accidentsOf(s3, bucket, prefix) {
 }
 
 /** Yields the pages of an undo, or of its preview. selection has the keys to undo (Only), or to leave (Skip). */
-async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', deleted, exact, all, selection, preview, signal }) {
-  const flags = { ...deleted && { deleted }, ...exact && { exact: '' }, ...all && { all: '' }, ...preview && { 'dry-run': '' } };
+async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', deleted, exact, all, trusted, selection, preview, signal }) {
+  const flags = { ...deleted && { deleted }, ...exact && { exact: '' }, ...all && { all: '' }, ...trusted && { 'keep-settings': '' }, ...preview && { 'dry-run': '' } };
   for (let after = ''; ;) {
     const query = { 'ozone-undo': at, until, by, prefix, after, ...flags };
     const page = await (await s3.send('POST', { bucket, query, body: selection ? JSON.stringify(selection) : '', signal })).json();
@@ -51,20 +51,31 @@ const reasons = {
 const skipped = changes => changes.length > 0 &&
   `${count(changes.length, 'object')} cannot come back: ${reasons[changes[0].Error] ?? 'it is no longer kept'}.`;
 
-const incomplete = 'The history of that time is no longer complete, so some objects may be missing, and none is deleted.';
+/** Returns the sentences about what a page of an undo leaves undone. With deleted, its objects come from a deleted bucket. */
+const warningsOf = (page, { deleted }) => [
+  page.Incomplete && 'The history of that time is no longer complete, so some objects may be missing, and none is deleted.',
+  page.LostVersions && 'Some older versions may no longer be kept.',
+  page.LostDeletions && 'The replicas of this bucket may still have versions that were deleted here.',
+  page.Replaced && 'An earlier bucket with this name was deleted since. To get its objects, restore it under “Deleted buckets”.',
+  page.Settings && (deleted ? `The deleted bucket has had other settings: ${page.Settings.join(', ')}.`
+    : `These settings have changed, and are not undone: ${page.Settings.join(', ')}. An administrator can take them back with “ozone undo”.`),
+].filter(Boolean);
 
 /** Carries out an undo and says what has happened. */
 async function undo(app, bucket, options, progress) {
   const failed = [], back = { prefix: options.prefix, exact: true, text: 'the last undo' };
-  let restored = 0, deleted = 0, partial = false;
-  for await (const { Changes: changes, Before, After, By, Incomplete } of pages(app.s3, bucket, options)) {
+  let restored = 0, deleted = 0;
+  const warnings = new Set();
+  for await (const page of pages(app.s3, bucket, options)) {
+    const { Changes: changes, Before, After, By } = page;
+    warningsOf(page, options).forEach(text => warnings.add(text));
     failed.push(...changes.filter(c => c.Error));
     deleted += changes.filter(c => !c.Error && c.Change === 'created').length;
     restored += changes.filter(c => !c.Error && c.Change !== 'created').length;
-    [back.at, back.until, back.by, partial] = [back.at || Before, After || back.until, By || back.by, Incomplete];
+    [back.at, back.until, back.by] = [back.at || Before, After || back.until, By || back.by];
     progress(`${count(restored, 'object')} restored…`);
   }
-  notify([`${count(restored, 'object')} restored.`, deleted && `${count(deleted, 'newer object')} deleted.`, skipped(failed), partial && incomplete].filter(Boolean).join(' '),
+  notify([`${count(restored, 'object')} restored.`, deleted && `${count(deleted, 'newer object')} deleted.`, skipped(failed), ...warnings].filter(Boolean).join(' '),
     back.at && { label: 'Undo', run: () => undoDialog(app, bucket, options.prefix, back) });
 }
 
@@ -72,20 +83,21 @@ const previewed = 20_000, named = 200; // objects
 
 /** Reads what an undo would do. */
 async function preview(s3, bucket, options) {
-  const found = { changes: [], shortLived: 0, newer: 0, relabelled: 0 };
+  const found = { changes: [], shortLived: 0, newer: 0, relabelled: 0, warnings: new Set() };
   for await (const page of pages(s3, bucket, { ...options, preview: true })) {
     found.changes.push(...page.Changes);
     found.shortLived += page.ShortLived.Count;
     found.newer += page.Newer.Count;
     found.relabelled += page.Relabelled.Count;
-    found.incomplete = page.Incomplete;
+    found.otherSettings ||= !!page.Settings;
+    warningsOf(page, options).forEach(text => found.warnings.add(text));
     if ((found.more = !!page.Next) && found.changes.length >= previewed) break;
   }
   return found;
 }
 
 /** Returns the elements that show a preview, and selection, which returns the keys that the user has chosen in it. */
-function previewList({ changes, more, newer, relabelled, incomplete: partial }, enable) {
+function previewList({ changes, more, newer, relabelled, warnings }, enable) {
   const possible = changes.filter(c => !c.Error), denied = skipped(changes.filter(c => c.Error));
   const every = h('input', { type: 'checkbox', checked: true }), boxes = new Map(), sum = h('strong');
   const chosen = c => (boxes.get(c.Key) ?? every).checked;
@@ -111,7 +123,7 @@ function previewList({ changes, more, newer, relabelled, incomplete: partial }, 
       possible.length ? [h('p', {}, sum), list] : !denied && h('p', { class: 'dim' }, 'Nothing comes back with these choices.'),
       newer > 0 && h('p', { class: 'dim' }, `${count(newer, 'object')} did not exist yet and ${newer > 1 ? 'were' : 'was'} replaced later. Choose a later time for ${newer > 1 ? 'them' : 'it'}.`),
       relabelled > 0 && h('p', { class: 'warn' }, `The tags or ACLs of ${count(relabelled, 'object')} have changed since, and are not undone.`),
-      denied && h('p', { class: 'warn' }, denied), partial && h('p', { class: 'warn' }, incomplete),
+      denied && h('p', { class: 'warn' }, denied), [...warnings].map(text => h('p', { class: 'warn' }, text)),
     ].flat().filter(Boolean),
     selection: () => ({ [every.checked ? 'Skip' : 'Only']: [...boxes].filter(([, box]) => box.checked !== every.checked).map(([key]) => key) }),
   };
@@ -147,6 +159,8 @@ export async function undoDialog(app, bucket, prefix, given) {
   const choices = given ? { read: () => ({ prefix, ...given }) } : await chooser(app.s3, bucket, prefix);
   const [exact, all] = [given?.exact, given?.all].map(checked => h('input', { type: 'checkbox', checked: !!checked }));
   const allChoice = choice(all, 'Also bring back lock files and temporary objects'), found = h('div', { class: 'collection', role: 'status' });
+  const trusted = h('input', { type: 'checkbox', onchange: event => event.stopPropagation() }); // the preview stays
+  const trustChoice = choice(trusted, 'I trust the present settings of this bucket');
   // A ransom note is written after the last overwrite, so an exact undo of an accident has no end.
   const options = () => ({ ...choices.read(), exact: exact.checked, all: all.checked, ...exact.checked && !given?.exact && { until: '' } });
   let reading, shown;
@@ -155,10 +169,10 @@ export async function undoDialog(app, bucket, prefix, given) {
     content: [
       h('p', {}, given?.text ? `This undoes: ${given.text}.` : ['Objects in ', h('bdi', {}, `${bucket}/${prefix}`), ' that were deleted or replaced ',
         !given ? '' : isTime(given.at) ? ['since ', time(given.at, 'medium'), ' '] : `since the snapshot ${given.at} `, 'come back.']),
-      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created since, and cut off appends'), allChoice, found,
+      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created since, and cut off appends'), allChoice, found, trustChoice,
     ],
     async submit(progress) {
-      await undo(app, bucket, { ...options(), selection: shown.selection() }, progress);
+      await undo(app, bucket, { ...options(), trusted: trusted.checked, selection: shown.selection() }, progress);
       app.folder ? app.refresh() : app.go({ bucket, prefix });
     },
   });
@@ -170,10 +184,11 @@ export async function undoDialog(app, bucket, prefix, given) {
     const result = await preview(app.s3, bucket, { ...options(), signal }).catch(error => ({ error }));
     if (signal.aborted) return;
     allChoice.hidden = !result.shortLived && !(all.checked && !given?.all);
+    trustChoice.hidden = !(given?.deleted && result.otherSettings);
     shown = result.error ? { elements: [problem(result.error)] } : previewList(result, any => { button.disabled = !any; });
     found.replaceChildren(...shown.elements);
   };
-  allChoice.hidden = true;
+  allChoice.hidden = trustChoice.hidden = true;
   dialog.addEventListener('change', update);
   dialog.addEventListener('close', () => reading.abort());
   await update();

@@ -1,4 +1,5 @@
-package state
+// Package precondition evaluates the conditions of a request, such as If-Match, as RFC 9110 and AWS define them.
+package precondition
 
 import (
 	"slices"
@@ -8,10 +9,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// checkCondition evaluates a condition for the version cur, or nil if there is none. By RFC 9110 §13.2.2,
+// Check evaluates a condition for the version cur, or nil if there is none. By RFC 9110 §13.2.2,
 // an etag condition replaces the date condition of the same kind. If-Match on a missing key is
 // KEY_NOT_FOUND, because AWS answers 404 NoSuchKey.
-func checkCondition(cond *ompb.Condition, cur *ompb.KeyInfo) error {
+func Check(cond *ompb.Condition, cur *ompb.KeyInfo) error {
 	if cond == nil {
 		return nil
 	}

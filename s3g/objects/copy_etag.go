@@ -1,0 +1,22 @@
+package objects
+
+import (
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+)
+
+// hasWrongETag reports whether from has come from another store with an ETag that does not follow from its bytes. The
+// sender has chosen that ETag, so a copy must not inherit it. An object without parts is read for the comparison. With
+// SSE-C and SSE-KMS, ETags never follow from the bytes.
+func (s *Service) hasWrongETag(r *request.Request, from *client.Object) (bool, error) {
+	if !from.Imported || (from.Encryption != nil && from.Encryption.Kind != sse.KindS3) {
+		return false, nil
+	}
+	if len(from.Parts) > 0 {
+		etag, err := client.ETagOfParts(from.Parts)
+		return etag != from.ETag, err
+	}
+	digests, err := s.digestSource(r, from, nil, "")
+	return digests.ETag != from.ETag, err
+}

@@ -1,0 +1,16 @@
+package objects
+
+import (
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/client"
+)
+
+func TestOnlyTheRangeOfAPartIsShared(t *testing.T) {
+	src := &client.Object{Parts: []client.Part{{Size: 10, ETag: "first"}, {Size: 10, ETag: "second"}}}
+	for asked, want := range map[span]string{{0, 10}: "first", {10, 10}: "second", {5, 10}: "", {0, 5}: "", {0, 20}: ""} {
+		if part, ok := new(Service).sharablePart(src, asked, &client.Upload{}); part.ETag != want || ok != (want != "") {
+			t.Errorf("the range %v: part %q, %t; want %q", asked, part.ETag, ok, want)
+		}
+	}
+}
