@@ -37,6 +37,7 @@ type Nodes interface {
 	RemoveOM(ctx context.Context, id string) error
 	FinalizeOMs(ctx context.Context) error
 	Status(ctx context.Context) (client.ClusterStatus, error)
+	OKToStop(ctx context.Context, names ...string) (client.StopAnswer, error)
 	Check(ctx context.Context, o client.CheckOptions) (*ompb.CheckReport, error)
 	ChangeDisks(ctx context.Context, add, remove string, force bool) error
 }

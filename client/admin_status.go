@@ -9,6 +9,7 @@ import (
 
 // ClusterStatus contains the problems of the cluster, and its used and free space.
 type ClusterStatus struct {
+	Safety   Safety
 	Problems []Problem // the worst first; empty if everything is fine
 
 	Objects, ObjectBytes                uint64 // all versions, without replicas
@@ -109,6 +110,7 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 	}
 	s := resp.GetStatus()
 	out := ClusterStatus{
+		Safety:  safetyFrom(s.GetSafety()),
 		Objects: s.GetObjects(), ObjectBytes: s.GetObjectBytes(), PastBytes: s.GetPastBytes(),
 		UsedBytes: s.GetUsedBytes(), FreeBytes: s.GetFreeBytes(), CapacityBytes: s.GetCapacityBytes(),
 		Full: fromNS(s.GetFullNs()), OMs: int(s.GetOms()), Datanodes: int(s.GetDatanodes()),

@@ -139,7 +139,7 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	foreign := l.refused() != nil
+	foreign, probe := l.refused() != nil, l.s.probes.latest()
 	hb, now := l.newHeartbeat(node, foreign)
 	response, err := l.om.Heartbeat(ctx, hb)
 	if errors.Is(err, ozerr.DuplicateNode) {
@@ -176,11 +176,12 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	l.mu.Unlock()
 	if response.GetLeader() && l.s.latest.leader(omState{response.GetRecovery(), response.GetAcknowledged()}) {
 		l.s.rebuild.note(response)
-		l.s.bad.remove(hb.BadBlocks)
+		l.s.bad.delivered(hb.BadBlocks, response.GetTerm())
 		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
 		l.s.orders.add(response.GetOrders(), l)
 	}
 	l.s.compare.handleResponse(l, response)
+	l.s.probes.handleResponse(probe, hb, response)
 	return response.GetWantFullReport(), nil
 }
 

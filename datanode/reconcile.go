@@ -66,6 +66,9 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	if whole && errors.Is(err, ozerr.BlockNotFound) {
 		o.s.compare.remember(what.GetContainer())
 	}
+	if err == nil {
+		o.s.bad.repaired(what.GetContainer(), what.GetLocals())
+	}
 	if err == nil && whole {
 		o.s.compare.set(what.GetContainer(), false)
 		if derr := o.s.set.RemoveSpares(log); derr != nil {

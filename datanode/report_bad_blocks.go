@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"maps"
 	"strings"
 	"sync"
 
@@ -23,10 +24,13 @@ func (s *Server) badBlock(id *commonpb.BlockID, why error) {
 	}
 }
 
-// badBlocks are stored blocks that were found bad and not reported to a leader yet.
+// badBlocks are stored blocks that were found bad and have not been repaired. Each leader is told of them once,
+// because it must not count on their replicas.
 type badBlocks struct {
-	mu   sync.Mutex
-	list map[blockKey]string
+	mu    sync.Mutex
+	list  map[blockKey]string // the reasons of those that have to be reported
+	known map[blockKey]string // of those that the leader knows
+	term  uint64              // of that leader
 }
 
 // add remembers a block and reports whether it is new.
@@ -58,12 +62,29 @@ func (b *badBlocks) next() (out []*dnpb.BadBlock) {
 	return out
 }
 
-// remove removes blocks that a leader has received. A block that stays bad is found again.
-func (b *badBlocks) remove(list []*dnpb.BadBlock) {
+// delivered notes that the leader of a term has received a heartbeat with these blocks.
+func (b *badBlocks) delivered(list []*dnpb.BadBlock, term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if term != b.term || b.known == nil {
+		maps.Copy(b.list, b.known)
+		b.known, b.term = map[blockKey]string{}, term
+	}
 	for _, x := range list {
-		delete(b.list, blockKey{x.GetBlock().GetContainer(), x.GetBlock().GetLocal()})
+		key := blockKey{x.GetBlock().GetContainer(), x.GetBlock().GetLocal()}
+		delete(b.list, key)
+		if key.local != 0 && len(b.known) < maxBad { // the comparison remembers incomplete replicas
+			b.known[key] = x.Reason
+		}
+	}
+}
+
+// repaired forgets blocks that are good again.
+func (b *badBlocks) repaired(container uint64, locals []uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, local := range locals {
+		delete(b.known, blockKey{container, local})
 	}
 }
 

@@ -13,13 +13,14 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/local/disks"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // status returns om's status with the disks and their problems, of which om knows nothing. It also answers while om
 // does not.
 func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	st, nodes, down := &ompb.ClusterStatus{}, []client.NodeInfo(nil), s.om.trouble()
+	st, nodes, down := &ompb.ClusterStatus{Safety: safety.Unknown()}, []client.NodeInfo(nil), s.om.trouble()
 	if down == nil {
 		resp, err := s.om.Submit(ctx, req)
 		if err == nil {

@@ -17,19 +17,22 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The om of a store on several disks reaches its journal through the server, over two inherited sockets: one for new
-// entries, and one for bases and reads. When the server closes them, that om can change nothing any more, even if it
-// hangs and cannot be killed.
+// The om of a store on several disks reaches its journal through the server, over inherited sockets: one for new
+// entries, one for bases and reads, and one for the state of the disks, which must not wait behind the others. When the
+// server closes them, that om can change nothing any more, even if it hangs and cannot be killed.
 
 // exitRefused is the exit code of an om whose metadata must not be used, on whichever disk its tables are.
 const exitRefused = 3
 
-// A call is a method of raftnode.Journal with its arguments, or the message that om is ready.
+// A call is a method of raftnode.Journal with its arguments, a question about the disks, or the message
+// that om is ready.
 type call struct {
 	Method    string
 	Index     uint64
@@ -46,6 +49,7 @@ type reply struct {
 	Data       []byte
 	Records    [][]byte
 	Damage     []*ompb.Finding
+	Disks      safety.DiskSet
 	Error      string
 }
 
@@ -72,7 +76,7 @@ func connOf(fd int) (net.Conn, error) {
 }
 
 // serveJournal answers the calls of an om until the connection ends.
-func serveJournal(conn net.Conn, j raftnode.Journal, ready func(rpc, pages string) error) {
+func serveJournal(conn net.Conn, j raftnode.Journal, set *disks.Set, ready func(rpc, pages string) error) {
 	in, out := gob.NewDecoder(conn), gob.NewEncoder(conn)
 	for c := (call{}); in.Decode(&c) == nil; c = (call{}) {
 		var r reply
@@ -90,6 +94,8 @@ func serveJournal(conn net.Conn, j raftnode.Journal, ready func(rpc, pages strin
 			err = j.AddBasePart(c.Index, c.N, c.Data, c.Last)
 		case "Scrub":
 			r.Damage, err = j.Scrub()
+		case "Disks":
+			r.Disks = describeDiskSet(set.Status())
 		case "Ready":
 			err = ready(c.Addresses[0], c.Addresses[1])
 		default:
@@ -123,6 +129,11 @@ func (l *link) do(c call) (r reply, err error) {
 		err = errors.New(r.Error)
 	}
 	return r, err
+}
+
+func (l *link) diskSet() (safety.DiskSet, error) {
+	r, err := l.do(call{Method: "Disks"})
+	return r.Disks, err
 }
 
 // linkedJournal implements raftnode.Journal in om's process.
@@ -187,11 +198,13 @@ func RunOM(environ []string, out, errout io.Writer) int {
 func openLinkedOM(cfg om.Config, log zerolog.Logger) (daemon.Service, error) {
 	logConn, err1 := connOf(3)
 	baseConn, err2 := connOf(4)
-	if err := errors.Join(err1, err2); err != nil {
+	disksConn, err3 := connOf(5)
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, fmt.Errorf("only a store on several disks starts this command: %w", err)
 	}
 	journal := linkedJournal{newLink(logConn), newLink(baseConn)}
 	cfg.Raft.Journal, cfg.Raft.TrailingLogs, cfg.Placement.Mirror = journal, 1, true
+	cfg.DiskSet = newLink(disksConn).diskSet
 	// This om is always alone, so these timeouts only wake it up.
 	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,
 		ElectionTimeout: 8 * time.Second, LeaseTimeout: 5 * time.Second}

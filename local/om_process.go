@@ -186,14 +186,14 @@ func (p *omProcess) connect(cmd *exec.Cmd, place tablesPlace, report func()) (di
 		report()
 		return nil
 	}
-	for range 2 {
+	for range 3 {
 		conn, file, err := socketPair()
 		if err != nil {
 			return disconnect, err
 		}
 		cmd.ExtraFiles = append(cmd.ExtraFiles, file)
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		serving.Go(func() { serveJournal(conn, p.set.Journal(ctx), ready) })
+		serving.Go(func() { serveJournal(conn, p.set.Journal(ctx), p.set, ready) })
 	}
 	return disconnect, nil
 }

@@ -20,7 +20,7 @@ const (
 	scrubTimeout = time.Hour
 )
 
-// checkedStore implements check.Store for one check. It is the only part of om that calls datanodes.
+// checkedStore implements check.Store for one check.
 type checkedStore struct {
 	s         *Server
 	t         *leaderState

@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/lifecycle"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -69,6 +70,11 @@ type Config struct {
 	PublicMetrics bool                  `conf:"mini.metrics.public"`
 	Conf          func(io.Writer) error // writes /conf; nil: none
 	Traces        trace.TracerProvider  // of requests from other processes; nil: none
+
+	// DiskSet describes the disks of a store on several disks of one machine; nil in other stores.
+	DiskSet func() (safety.DiskSet, error)
+	// SimulatedMachine replaces the boot id, in tests that run several machines in one process.
+	SimulatedMachine string
 
 	// Backups is a folder in which a datanode keeps backups of the metadata, for the advice after damage. Optional.
 	Backups string

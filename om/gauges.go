@@ -7,6 +7,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/jobs"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/usage"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -16,7 +17,8 @@ type gauges struct{ *Server }
 
 // registerGauges registers all of them. The state must be open.
 func (s *Server) registerGauges() {
-	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, jobs.Collector(s.jobStatus))
+	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, jobs.Collector(s.jobStatus),
+		safety.Collector(s.mayFailForMetrics))
 	g := gauges{s}
 	g.raft()
 	g.machine()

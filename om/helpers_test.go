@@ -3,8 +3,11 @@ package om
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -55,7 +59,7 @@ func testConfig(t testing.TB, dir string) (Config, *clock) {
 	c.Blocks.AllocateWait, c.TaskInterval, c.Blocks.DeleteInterval, c.Blocks.DeleteGrace = 50*time.Millisecond, 5*time.Millisecond, 5*time.Millisecond, 0
 	c.Events.Pace = 5 * time.Millisecond
 	c.Blocks.ContainerSize, c.Blocks.BlockSize, c.Placement.StaleAfter = 1000, 100, time.Millisecond
-	c.Now, c.DatanodeWait = clk.now, 0
+	c.Now, c.DatanodeWait, c.Raft.Network = clk.now, 0, withoutDatanodes{}
 	c.History.Window = 0 // most tests expect that a deletion frees blocks
 	c.Raft.SegmentBytes, c.Raft.MemTableSize = 4<<20, 4<<20
 	c.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
@@ -220,4 +224,14 @@ func containerInfo(t testing.TB, s *Server, id uint64) *ompb.ContainerInfo {
 		t.Fatalf("container %d is not listed", id)
 	}
 	return c[0]
+}
+
+// withoutDatanodes is a network that does not look up the made-up names of datanodes.
+type withoutDatanodes struct{ rpc.TCP }
+
+func (n withoutDatanodes) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if strings.HasSuffix(address, ":9859") {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	}
+	return n.TCP.Dial(ctx, address)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/jobs"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -43,6 +44,8 @@ type leaderState struct {
 	tokens *blocks.Tokens
 	repair *repair.Manager
 	jobs   *jobs.Board
+
+	gateways safety.Gateways
 }
 
 // follows reports whether a datanode has accepted this leader.

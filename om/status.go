@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
+	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/status"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -35,6 +36,10 @@ func (s *Server) getStatus(ctx context.Context, req *ompb.GetStatus) (*ompb.Clus
 	if err != nil {
 		return nil, err
 	}
+	mayFail, oms, err := s.mayFail(ctx, t)
+	if err != nil {
+		return nil, err
+	}
 	report, err := t.repair.CompleteStatus()
 	if err != nil {
 		return nil, err
@@ -44,11 +49,10 @@ func (s *Server) getStatus(ctx context.Context, req *ompb.GetStatus) (*ompb.Clus
 		OutOf:        map[string]bool{},
 		Offsets:      map[string]time.Duration{},
 		Replicas:     s.view.Copies(s.cfg.Blocks.Replication),
-		Least:        s.cfg.Blocks.LeastReplicas(s.cfg.Blocks.Replication),
+		Least:        s.leastReplicas(),
 		MinFree:      s.cfg.Blocks.MinFree,
 		Containers:   report.ByHealth,
-		Unlisted:     report.Unlisted,
-		Doubtful:     report.Doubtful,
+		Safety:       mayFail,
 		Judged:       report.LeaderReady,
 		Encoding:     report.Encoding,
 		Clock:        s.member.Clocks.Trouble(),
@@ -64,14 +68,11 @@ func (s *Server) getStatus(ctx context.Context, req *ompb.GetStatus) (*ompb.Clus
 		LateTasks:    s.tasks.Late(),
 		DisksNamed:   s.cfg.Raft.Journal != nil,
 	}
-	if f.Replicas < s.cfg.Blocks.Replication { // a mirror
-		f.Least = 1
-	}
 	_, _, f.OMFull = s.space.figures()
 	if f.Backup, err = s.backupState(ctx, t, &ompb.GetBackupState{}); err != nil {
 		return nil, err
 	}
-	s.describeOMs(ctx, f)
+	s.describeOMs(oms, f)
 	s.describeForeignNodes(t, f)
 	err = s.node.View(func(tx *table.Txn) error {
 		s.describeStore(tx, f)
@@ -140,8 +141,8 @@ func (s *Server) describeForeignNodes(t *leaderState, f *status.Facts) {
 	f.Unused = s.checkFollowed()
 }
 
-func (s *Server) describeOMs(ctx context.Context, f *status.Facts) {
-	for _, m := range s.member.Standings(ctx) {
+func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {
+	for _, m := range oms {
 		om := status.OM{ID: m.ID, Member: m.Joined, Configured: m.Configured, Reachable: m.Answers, Disk: m.Disk,
 			Replaced: m.Replaced, Differs: m.Differs}
 		om.Foreign = s.member.ForeignCluster(m.ID)

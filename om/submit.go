@@ -156,6 +156,11 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_GetStatus:
 		status, err := s.getStatus(ctx, op.GetStatus)
 		return &ompb.Response{Result: &ompb.Response_Status{Status: status}}, err
+	case *ompb.Request_CheckStop:
+		return s.checkStop(ctx, t, op.CheckStop)
+	case *ompb.Request_AnnounceGateway:
+		t.gateways.Announce(op.AnnounceGateway)
+		return &ompb.Response{}, nil
 	case *ompb.Request_CheckStore:
 		report, err := t.checks.Poll(ctx, op.CheckStore)
 		return &ompb.Response{Result: &ompb.Response_Check{Check: report}}, err

@@ -19,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -67,6 +68,7 @@ type page struct {
 	Problems               []*ompb.Problem // of the cluster
 	Room                   uint64          // bytes of objects that still fit
 	Free, Used             uint64          // bytes, of all datanodes
+	MayFail                string          // in a sentence
 	HealthyNodes           int
 	At                     string
 }
@@ -112,7 +114,7 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 		}
 	}
 	status := s.statusForPage(ctx)
-	p.Problems, p.Room = status.Problems, status.RoomBytes
+	p.Problems, p.Room, p.MayFail = status.Problems, status.RoomBytes, status.Safety.GetSummary()
 	return p, err
 }
 
@@ -135,7 +137,7 @@ func (p *page) Usable() uint64 { return p.Used + p.Free }
 func (s *Server) statusForPage(ctx context.Context) *ompb.ClusterStatus {
 	status, err := s.clusterStatus(ctx)
 	if err != nil {
-		return &ompb.ClusterStatus{Problems: []*ompb.Problem{{
+		return &ompb.ClusterStatus{Safety: safety.Unknown(), Problems: []*ompb.Problem{{
 			Kind:     "status-unknown",
 			Severity: ompb.Problem_ERROR, Title: "The cluster has no leader",
 			Meaning: "Nothing can be read or written: " + cmp.Or(s.member.Outage(), err).Error() + ".",

@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/internal/webui"
 	"github.com/mini-ozone/mini-ozone/s3g/audit"
@@ -44,6 +45,8 @@ type Server struct {
 	found    []client.Problem // by the last call of reportProblems; only watch uses it
 	reported bool             // om lists problems of this gateway; only watch uses it
 	watcher  sync.WaitGroup
+
+	stopAnnouncing func() // nil until the gateway has started
 }
 
 // Open starts a gateway over store: the S3 listeners, the admin pages and the regular checks.
@@ -85,6 +88,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.watcher.Go(func() { s.watch(ctx) })
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
+	s.stopAnnouncing = ticks.Go(ctx, s.announce)
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
 		Bool("secure", cfg.Secure).Msg("s3g started")
 	s.warnOpen()
@@ -209,6 +213,9 @@ func (s *Server) warnOpen() {
 // Close stops accepting requests, waits up to StopTimeout for those in progress, and stops
 // everything that the gateway started.
 func (s *Server) Close() error {
+	if s.stopAnnouncing != nil {
+		s.stopAnnouncing()
+	}
 	s.gateway.buckets.StopListening()
 	s.gateway.minIO.EndStreams()
 	err := s.front.Close()

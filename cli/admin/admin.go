@@ -19,6 +19,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
   ozone admin om roles
   ozone admin safemode wait -t 60`,
 		newStatusCommand(s),
+		newOKToStopCommand(s),
 		newCheckCommand(s),
 		newDiskCommand(s),
 		newDatanodeAdminCommand(s),

@@ -16,17 +16,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// statusTimeout is how long the status command waits for a leader. Elections are faster.
-const statusTimeout = 3 * time.Second
+// statusTimeout is how long the status command waits for a leader, which itself waits up to two seconds for silent
+// servers. Elections are faster.
+const statusTimeout = 5 * time.Second
 
 func newStatusCommand(s *cli.Session) *cobra.Command {
 	var asJSON, check bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show whether everything is fine, and what to do if not",
-		Long: `Show whether everything is fine, and how full the cluster is. If something is wrong, the
-command says what it means and what to do. An ERROR affects objects now; a WARNING should be
-repaired soon.
+		Long: `Show how many disks may fail, whether everything is fine, and how full the cluster is. If
+something is wrong, the command says what it means and what to do. An ERROR affects objects now;
+a WARNING should be repaired soon.
 
   ozone admin status
   ozone admin status --check || notify-operator`,
@@ -55,9 +56,11 @@ repaired soon.
 
 func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) error {
 	var b strings.Builder
+	fmt.Fprintln(&b, s.Safety.Summary)
 	if s.Healthy {
-		b.WriteString("Everything is fine.\n\n")
+		b.WriteString("Everything is fine.\n")
 	}
+	b.WriteString("\n")
 	for _, p := range s.Problems {
 		fmt.Fprintf(&b, "%s: %s\n", p.Severity, p.Title)
 		for _, item := range p.Items {
@@ -122,6 +125,7 @@ func countDisks(all []diskJSON) string {
 }
 
 type statusJSON struct {
+	Safety        client.Safety `json:"safety"`
 	Healthy       bool          `json:"healthy"`
 	Problems      []problemJSON `json:"problems"`
 	Objects       uint64        `json:"objects"`
@@ -163,6 +167,7 @@ type problemJSON struct {
 
 func statusJSONOf(s client.ClusterStatus) statusJSON {
 	out := statusJSON{
+		Safety:        s.Safety,
 		Healthy:       len(s.Problems) == 0,
 		Problems:      []problemJSON{},
 		Objects:       s.Objects,

@@ -586,10 +586,19 @@ func (f *fakeCluster) usage(of client.UsageScope) (*client.Usage, error) {
 
 func (f *fakeCluster) ChangeDisks(context.Context, string, string, bool) error { return nil }
 
+// OKToStop allows one server at a time.
+func (f *fakeCluster) OKToStop(_ context.Context, names ...string) (client.StopAnswer, error) {
+	if len(names) > 1 {
+		return client.StopAnswer{Servers: names, Reasons: []string{"The metadata needs 2 current copies, and would have 1."}}, nil
+	}
+	return client.StopAnswer{OK: true, Servers: names, Neighbours: []string{"dn1"}}, nil
+}
+
 func (f *fakeCluster) Status(context.Context) (client.ClusterStatus, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := client.ClusterStatus{
+		Safety:  client.Safety{Summary: "Any 1 disk may fail.", Store: client.Tolerance{Disks: 1}, Metadata: client.Tolerance{Disks: 1}},
 		Objects: 12_345, ObjectBytes: 5 << 30, UsedBytes: 15 << 30, FreeBytes: 285 << 30, RoomBytes: 95 << 30, CapacityBytes: 300 << 30, OMs: 3, Datanodes: len(f.nodes),
 	}
 	for _, n := range f.nodes {

@@ -65,12 +65,19 @@ groups:
           summary: "The disk with {{ $labels.dir }} on {{ $labels.instance }} failed"
           description: "Replace it: docs/operate.md."
       - alert: OzoneRedundancyLow
-        expr: max(ozone_om_containers{health=~"UNDER_REPLICATED|UNHEALTHY"}) > 0
+        expr: max(ozone_om_redundancy_low) > 0 or max(ozone_om_may_fail_unknown) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} containers have had too few good replicas or shards for 30 minutes"
+          summary: "Data or metadata have had too few confirmed copies for 30 minutes"
           description: "`ozone admin status` shows why they are not repaired."
+      - alert: OzoneNoDiskMayFail
+        expr: min(ozone_om_may_fail{part="store",domain="disk"}) == 0 and max(ozone_om_redundancy_low) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Copies are missing, and the next failure of a disk can lose data"
+          description: "Stop nothing. `ozone admin status` says what to bring back."
       - alert: OzoneNoSpareDisk
         expr: max(ozone_om_containers_without_spare) > 0
         for: 5m

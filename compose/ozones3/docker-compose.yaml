@@ -2,7 +2,7 @@
 #
 #   docker-compose up -d                          builds the image if there is none, and starts
 #   make up                                       the same with the Go of this machine
-#   docker-compose up -d --scale datanode=5       two more datanodes
+#   docker-compose up -d --scale datanode=5       two more datanodes; repeat --scale at every up
 #   docker-compose down                           stops; data is kept in the volumes
 #   docker-compose down --volumes                 stops and deletes all data
 #

@@ -48,6 +48,7 @@ type disk struct {
 	hung        chan struct{} // closed when the disk is known to hang
 	maintaining atomic.Bool
 	checking    atomic.Bool
+	checkTurn   ticks.Mutex               // checks and probes use the same file
 	lastClient  atomic.Pointer[time.Time] // see giveWay; nil: none yet
 	importing   chan struct{}             // semaphore, see importSteps
 	prefetching chan struct{}             // semaphore, see prefetches

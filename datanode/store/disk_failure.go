@@ -40,6 +40,8 @@ func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 		start := time.Now()
 		err := d.do(ctx, func() error {
 			defer d.checking.Store(false)
+			d.checkTurn.Lock()
+			defer d.checkTurn.Unlock()
 			return d.check(s.opt.Check.Size)
 		})
 		if ctx.Err() == nil {

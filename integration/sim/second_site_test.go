@@ -323,7 +323,8 @@ func (c *cluster) awaitRestore(limit time.Duration) {
 		status, err := c.admin.Status(c.ctx())
 		all := fmt.Sprint(status.Problems)
 		if err == nil && (strings.Contains(all, "being restored") || strings.Contains(all, "backup cannot") ||
-			strings.Contains(all, "not copied to the disks") || strings.Contains(all, "container")) {
+			strings.Contains(all, "not copied to the disks") || strings.Contains(all, "container") ||
+			strings.Contains(all, "may have too few copies")) {
 			err = errors.New(all)
 		}
 		return err

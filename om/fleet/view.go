@@ -200,6 +200,13 @@ func (v *View) TakeTouched() (ids map[uint64]bool) {
 	return ids
 }
 
+// Touched returns what TakeTouched would, and leaves it for that call.
+func (v *View) Touched() map[uint64]bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return maps.Clone(v.touched)
+}
+
 // Holders returns the ids of the nodes that report the container, in order.
 func (v *View) Holders(container uint64) []string {
 	v.mu.Lock()

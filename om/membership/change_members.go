@@ -68,6 +68,8 @@ func (m *Member) Info() (*ompb.Response, error) {
 	}
 	m.Clocks.report(info)
 	info.Disk, info.Replaced = m.diskTrouble(), raftnode.DescribeDamaged(m.cfg.Dir)
+	info.Place = m.place
+	info.CaughtUp = m.peers != nil && g.Leader != "" && m.node.CaughtUp() == nil && m.Incomplete() == nil
 	for _, r := range g.Members {
 		info.Members = append(info.Members, RoleOf(r))
 	}

@@ -44,6 +44,13 @@ func (d *damage) hasFailedWrite(container uint64) bool {
 	return failed
 }
 
+// failedWrites returns the containers for which hasFailedWrite is true.
+func (d *damage) failedWrites() map[uint64]bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return setOf(slices.Collect(maps.Keys(d.failed)))
+}
+
 // keepFailedWrites forgets the failed writes that an assessment has seen, and has no doubt about.
 func (d *damage) keepFailedWrites(a *assessment) {
 	d.mu.Lock()

@@ -96,12 +96,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.shard))
 	}
 	order := &dnpb.Order{What: &dnpb.Order_ReconcileContainer{ReconcileContainer: what}}
-	m.damage.take(s.replica(), s.locals) // first, because an order that fails notes them again
-	err := m.running.order(ctx, now, s, order)
-	if err != nil {
-		m.damage.note(s.replica(), s.locals)
-	}
-	return err
+	return m.running.order(ctx, now, s, order)
 }
 
 // arrivals makes members of finished copies and rebuilds. Those of a conversion wait for the switch.

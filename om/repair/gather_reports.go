@@ -18,7 +18,7 @@ type survey struct {
 	datanodes map[string]evaluation.Node
 	used      map[string]fleet.Status
 	ready     bool // each node has reported, or is dead
-	unsteady  bool // the last description depends on om's list of blocks, or on free space
+	unsteady  bool // the last description depends on om's list of blocks, on free space, or on a doubt
 	// targets can take a replica; domains are their failure domains.
 	targets []fleet.Candidate
 	domains []fleet.FailureDomain

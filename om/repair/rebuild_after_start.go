@@ -47,7 +47,8 @@ func (a *assessment) noteRebuildable(c *evaluation.Container, v evaluation.Verdi
 		return
 	}
 	fewMembers := c.Info.Encoding == nil && len(c.Info.Nodes) < c.Factor // an open container has no health
-	lacksBlocks := (a.doubtful[c.Info.Id] || c.Incomplete) && !c.Lacks
+	unrepaired := a.doubtful[c.Info.Id] && (v.Health == "" || v.Suspect)
+	lacksBlocks := (unrepaired || v.LostWhileOpen || c.Incomplete) && !c.Lacks
 	if v.Health == evaluation.UnderReplicated || fewMembers || lacksBlocks {
 		a.rebuildable++
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -48,7 +49,9 @@ type Manager struct {
 	missing *missingIndex
 	wishes  *wishes
 	last    atomic.Pointer[assessment] // of the last round
-	ledger  *ledger                    // only rounds use it; nil: the next one assesses all containers
+
+	assessing ticks.Mutex // guards ledger, which only rounds change
+	ledger    *ledger     // nil: the next round assesses all containers
 
 	compared sync.Map // by node, the time since which it is done; see ReportCompared
 
@@ -156,6 +159,8 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	errs = append(errs, m.carryOut(ctx, p), m.fenceOld(ctx, a.fence), m.forgetOver(ctx, a.over),
 		m.moveStates(ctx, s, a))
 	news, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
+	m.assessing.Lock()
+	defer m.assessing.Unlock()
 	for _, id := range news {
 		m.ledger.awake[id] = true
 		m.RunSoon()
@@ -186,6 +191,7 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 // blocks from the others.
 func (m *Manager) ReportIncomplete(container uint64) {
 	m.damage.begin([]uint64{container}, true, nil)
+	m.damage.noteFailedWrite(container, m.now()) // the doubt must outlast a check that fails
 	m.RunSoon()
 }
 

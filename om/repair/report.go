@@ -112,9 +112,6 @@ func (t *tally) addSample(c *evaluation.Container, v evaluation.Verdict, view *f
 			used = c.RebuildBytes()
 		}
 		t.BytesToCopy += used
-		if !c.Listed {
-			t.Unlisted++
-		}
 	}
 	s := t.Samples[string(v.Health)]
 	if s == nil {

@@ -33,13 +33,18 @@ type ledger struct {
 type rest struct {
 	until int64 // in nanoseconds since 1970
 	*share
+
+	agreed       bool // for Copies, like the next two
+	need, wanted int
 }
 
 // assessChanged returns the same as assess. Only a round may call it.
 func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
+	s.assessing.Lock()
+	defer s.assessing.Unlock()
 	l := s.ledger
 	s.ledger = nil // after an error, the next round assesses everything
-	changed, index, err := s.changes(l)
+	changed, index, err := s.changes(l, s.view.TakeTouched())
 	if err != nil {
 		return nil, err
 	}
@@ -72,15 +77,16 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 
 // changes returns the containers that were awake or for which something has changed, nil if that is not known. It
 // covers the log up to the index that it returns. The last survey includes the orders of its round.
-func (s *survey) changes(l *ledger) (ids map[uint64]bool, index uint64, err error) {
-	if ids = s.view.TakeTouched(); l == nil {
+func (s *survey) changes(l *ledger, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
+	if ids = touched; l == nil {
 		ids, l = nil, &ledger{}
 	}
 	rows, index, err := s.catalog.changedContainers(l.index)
 	if ids == nil || rows == nil {
 		return nil, index, err
 	}
-	for _, more := range []map[uint64]bool{rows, l.awake, l.last.busy, s.busy, s.damage.containers()} {
+	for _, more := range []map[uint64]bool{rows, l.awake, l.last.busy, s.busy, s.damage.containers(),
+		s.damage.failedWrites()} {
 		maps.Copy(ids, more)
 	}
 	return ids, index, err
@@ -144,7 +150,8 @@ func (l *ledger) note(s *survey, c *evaluation.Container, v evaluation.Verdict, 
 		l.awake[id] = true
 		return
 	}
-	l.resting[id] = rest{s.restsUntil(c.Info), sh}
+	need, wanted := neededAndWanted(c)
+	l.resting[id] = rest{s.restsUntil(c.Info), sh, agreed(c), need, wanted}
 	l.sum.count(sh, 1)
 	if c.Info.Encoding != nil {
 		l.exposures[c.Scheme()] = c.LeastExposure

@@ -111,6 +111,23 @@ func (r *running) addChecks(to map[uint64]*check) {
 	}
 }
 
+// badBlocks returns the replicas with damaged blocks whose repair is waiting or running. Blocks move between the two
+// only under mu.
+func (r *running) badBlocks() map[replicaKey]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	bad := map[replicaKey]bool{}
+	for p := range r.damage.noted() {
+		bad[p] = true
+	}
+	for p, t := range r.tasks {
+		if len(t.locals) > 0 {
+			bad[p] = true
+		}
+	}
+	return bad
+}
+
 // size returns the number of running orders and their estimated bytes.
 func (r *running) size() (tasks int, bytes uint64) {
 	r.mu.Lock()
@@ -128,6 +145,7 @@ func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.O
 	taken := r.tasks[p] != nil
 	if !taken {
 		r.tasks[p] = t
+		r.damage.take(p, s.locals)
 	}
 	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard { // it may be gone even if the order seems to fail
 		delete(r.verified, s.subject())
@@ -142,6 +160,7 @@ func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.O
 	defer r.mu.Unlock()
 	if err != nil {
 		delete(r.tasks, p)
+		r.damage.note(p, s.locals)
 		return err
 	}
 	t.withdraw = withdraw

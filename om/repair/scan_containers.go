@@ -19,7 +19,7 @@ type assessment struct {
 	short    map[uint64]time.Time  // time since which a container has too few replicas or shards
 	surplus  map[heldKey]time.Time // time since which a replica or shard can be deleted
 	waiting  map[string]int        // containers that keep a node from going into maintenance
-	doubtful map[uint64]bool       // see ReplicationReport.doubtful
+	doubtful map[uint64]bool       // members may lack acknowledged blocks, see good_copies.go
 	late     map[uint64]bool       // the regular check was due while something else was wrong
 	due      []uint64              // containers whose regular check begins now
 	fence    []uint64              // containers to fence
@@ -77,6 +77,9 @@ func (s *survey) assessor(a *assessment, l *ledger, withOffers bool) func(*ompb.
 		s.unsteady = false
 		c := s.describe(info, func() bool { s.unsteady = true; return listed() })
 		v := evaluation.Evaluate(c)
+		if (last.doubts(info) || s.damage.hasFailedWrite(info.Id)) && !agreed(&c) {
+			a.doubtful[info.Id], s.unsteady = true, true
+		}
 		if sh := a.add(s, &c, v); l != nil {
 			l.note(s, &c, v, sh)
 		}
@@ -103,18 +106,7 @@ func (s *survey) assessor(a *assessment, l *ledger, withOffers bool) func(*ompb.
 			a.offers.add(s, c, v)
 		}
 		a.noteLookups(s, &c, v)
-		a.noteDoubt(s, &c, v)
 		a.noteRebuildable(&c, v)
-	}
-}
-
-// noteDoubt notes a container that may lack copies, although its health does not say so. Members also differ for a
-// moment while they delete blocks, so a difference counts only after a failed write.
-func (a *assessment) noteDoubt(s *survey, c *evaluation.Container, v evaluation.Verdict) {
-	unrepaired := v.Health == "" || (v.Health == evaluation.Healthy && v.Suspect)
-	if v.LostWhileOpen || (unrepaired && s.damage.hasFailedWrite(c.Info.Id)) {
-		a.doubtful[c.Info.Id] = true
-		a.Doubtful++
 	}
 }
 

@@ -30,7 +30,7 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 		}
 	}
 	return warning("datanodes-down", plural(len(down), "datanode")+" down",
-		"Objects are read from other copies, and missing copies are replaced after some minutes.",
+		"Their copies are out of reach. After some minutes, they are made again from others, if there are any.",
 		"Start them again. If a disk or machine was replaced, there is nothing to do for its old datanode: "+
 			"om forgets it when its data has been copied, at once with \"ozone admin datanode forget ID\".", down)
 }

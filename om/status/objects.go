@@ -91,39 +91,6 @@ func writable(f *Facts) *ompb.Problem {
 		action, nil)
 }
 
-func underReplicated(f *Facts) *ompb.Problem {
-	n := f.Containers[string(evaluation.UnderReplicated)] - f.Unlisted
-	if !f.Judged || n == 0 {
-		return nil
-	}
-	lack := "with too few copies"
-	if f.Encoding.GetDegraded().GetContainers() > 0 {
-		lack += " or shards"
-	}
-	return ofContainers("under-replicated", ompb.Problem_WARNING, n, "container", lack,
-		"All objects can be read, but the loss of another disk may make some unreadable.",
-		f.choose(
-			"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes.",
-			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one."))
-}
-
-// unconfirmedRedundancy keeps the status from calling a store fine while it is not known that all copies exist.
-func unconfirmedRedundancy(f *Facts) *ompb.Problem {
-	action := "Wait until this warning ends before you take a " + f.holder() + " away. " +
-		"Missing copies are made without a command."
-	switch {
-	case f.Objects == 0 && f.Past == 0:
-	case !f.Judged:
-		return problem("copies-not-counted", ompb.Problem_WARNING, "The copies have not been counted yet",
-			"A disk has not reported what it holds since the start, or was replaced. Objects may have too few copies.",
-			action, nil)
-	case f.Doubtful > 0:
-		return ofContainers("copies-in-doubt", ompb.Problem_WARNING, f.Doubtful, "container", "may have too few copies",
-			"A disk was slow, failed or was lost while objects were written to it.", action)
-	}
-	return nil
-}
-
 func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	n := f.Encoding.GetWithoutSpare()
 	if !f.Judged || n == 0 {

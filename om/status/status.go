@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -27,8 +28,7 @@ type Facts struct {
 	Least       int               // copies that a write needs at least
 	MinFree     uint64            // bytes that a datanode needs for new blocks
 	Containers  map[string]uint64 // by evaluation.Health
-	Unlisted    uint64            // containers with too few copies that no object needs
-	Doubtful    uint64            // containers that may lack copies, and are not counted as such yet
+	Safety      *ompb.Safety
 	Encoding    *ompb.EncodingReport
 	Judged      bool     // enough datanodes have reported to judge containers
 	Missing     []string // objects that cannot be read, the first ones
@@ -75,7 +75,7 @@ type OM struct {
 func Assess(f *Facts) *ompb.ClusterStatus {
 	s := &ompb.ClusterStatus{
 		Objects: f.Objects, ObjectBytes: f.Stored, Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
-		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs,
+		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs, Safety: f.Safety,
 		CheckPassedNs: f.Check.GetPassedNs(), DataCheckPassedNs: f.Check.GetDataPassedNs(),
 	}
 	for _, n := range f.Datanodes {
@@ -86,15 +86,15 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	s.CapacityBytes, s.FreeBytes = fleet.Space(f.Datanodes)
 	s.FullNs = f.fullAt()
 	if f.Unused != nil { // everything else would be judged without the datanodes
-		s.Problems = []*ompb.Problem{unadoptedDatanodes(f)}
+		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()
 		return s
 	}
 	for _, check := range []check{
 		restoring, paused,
-		missingObjects, lostContainers, contradictedBlocks, failedCheck, massChanges, writable,
-		symptom(deadDatanodes), symptom(failedDisks), fullDisks, underReplicated,
+		missingObjects, lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
+		symptom(deadDatanodes), symptom(failedDisks), fullDisks, underReplicated, unconfirmedCopies,
 		shardsWithoutSpare, exposedShards, blockedConversions,
-		symptom(unreachableOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
+		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,
 		lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,
 	} {
@@ -103,9 +103,6 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		}
 	}
 	s.Problems = merge(merge(s.Problems, jobProblems(f)), f.Reported)
-	if p := unconfirmedRedundancy(f); p != nil && len(s.Problems) == 0 { // other problems are usually its cause
-		s.Problems = append(s.Problems, p)
-	}
 	slices.SortStableFunc(s.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
 	return s
 }

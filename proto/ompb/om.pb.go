@@ -403,6 +403,8 @@ type Request struct {
 	//	*Request_AdoptDatanodes
 	//	*Request_GetStatus
 	//	*Request_ReportProblems
+	//	*Request_CheckStop
+	//	*Request_AnnounceGateway
 	//	*Request_LeaseJob
 	//	*Request_ChangeDisks
 	//	*Request_ResumeFromCopy
@@ -1273,6 +1275,24 @@ func (x *Request) GetReportProblems() *ReportProblems {
 	return nil
 }
 
+func (x *Request) GetCheckStop() *CheckStop {
+	if x != nil {
+		if x, ok := x.Op.(*Request_CheckStop); ok {
+			return x.CheckStop
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetAnnounceGateway() *AnnounceGateway {
+	if x != nil {
+		if x, ok := x.Op.(*Request_AnnounceGateway); ok {
+			return x.AnnounceGateway
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetLeaseJob() *LeaseJob {
 	if x != nil {
 		if x, ok := x.Op.(*Request_LeaseJob); ok {
@@ -1869,6 +1889,14 @@ type Request_ReportProblems struct {
 	ReportProblems *ReportProblems `protobuf:"bytes,187,opt,name=report_problems,json=reportProblems,proto3,oneof"`
 }
 
+type Request_CheckStop struct {
+	CheckStop *CheckStop `protobuf:"bytes,900,opt,name=check_stop,json=checkStop,proto3,oneof"`
+}
+
+type Request_AnnounceGateway struct {
+	AnnounceGateway *AnnounceGateway `protobuf:"bytes,901,opt,name=announce_gateway,json=announceGateway,proto3,oneof"`
+}
+
 type Request_LeaseJob struct {
 	LeaseJob *LeaseJob `protobuf:"bytes,200,opt,name=lease_job,json=leaseJob,proto3,oneof"`
 }
@@ -2149,6 +2177,10 @@ func (*Request_GetStatus) isRequest_Op() {}
 
 func (*Request_ReportProblems) isRequest_Op() {}
 
+func (*Request_CheckStop) isRequest_Op() {}
+
+func (*Request_AnnounceGateway) isRequest_Op() {}
+
 func (*Request_LeaseJob) isRequest_Op() {}
 
 func (*Request_ChangeDisks) isRequest_Op() {}
@@ -2314,6 +2346,7 @@ type Response struct {
 	//	*Response_Iam
 	//	*Response_Usage
 	//	*Response_Status
+	//	*Response_StopAnswer
 	//	*Response_JobLease
 	//	*Response_Targets
 	//	*Response_Unsent
@@ -2656,6 +2689,15 @@ func (x *Response) GetStatus() *ClusterStatus {
 	return nil
 }
 
+func (x *Response) GetStopAnswer() *StopAnswer {
+	if x != nil {
+		if x, ok := x.Result.(*Response_StopAnswer); ok {
+			return x.StopAnswer
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetJobLease() *JobLease {
 	if x != nil {
 		if x, ok := x.Result.(*Response_JobLease); ok {
@@ -2910,6 +2952,10 @@ type Response_Status struct {
 	Status *ClusterStatus `protobuf:"bytes,183,opt,name=status,proto3,oneof"`
 }
 
+type Response_StopAnswer struct {
+	StopAnswer *StopAnswer `protobuf:"bytes,900,opt,name=stop_answer,json=stopAnswer,proto3,oneof"`
+}
+
 type Response_JobLease struct {
 	JobLease *JobLease `protobuf:"bytes,200,opt,name=job_lease,json=jobLease,proto3,oneof"`
 }
@@ -3027,6 +3073,8 @@ func (*Response_Iam) isResponse_Result() {}
 func (*Response_Usage) isResponse_Result() {}
 
 func (*Response_Status) isResponse_Result() {}
+
+func (*Response_StopAnswer) isResponse_Result() {}
 
 func (*Response_JobLease) isResponse_Result() {}
 
@@ -10489,22 +10537,18 @@ func (x *PlannedStep) GetShard() uint32 {
 }
 
 type ReplicationReport struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Running     bool                   `protobuf:"varint,1,opt,name=running,proto3" json:"running,omitempty"`
-	LeaderReady bool                   `protobuf:"varint,2,opt,name=leader_ready,json=leaderReady,proto3" json:"leader_ready,omitempty"`                                                                  // every datanode has reported or is dead, so the report is complete
-	ByState     map[string]uint64      `protobuf:"bytes,3,rep,name=by_state,json=byState,proto3" json:"by_state,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`    // containers, by name of their state
-	ByHealth    map[string]uint64      `protobuf:"bytes,4,rep,name=by_health,json=byHealth,proto3" json:"by_health,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as ContainerInfo.health
-	Samples     map[string]*SampleIDs  `protobuf:"bytes,5,rep,name=samples,proto3" json:"samples,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                    // some ids, by health
-	Orders      uint64                 `protobuf:"varint,6,opt,name=orders,proto3" json:"orders,omitempty"`                                                                                               // under way
-	BytesToCopy uint64                 `protobuf:"varint,7,opt,name=bytes_to_copy,json=bytesToCopy,proto3" json:"bytes_to_copy,omitempty"`                                                                // estimated
-	ReportedNs  int64                  `protobuf:"varint,8,opt,name=reported_ns,json=reportedNs,proto3" json:"reported_ns,omitempty"`
-	Balancer    *Balancer              `protobuf:"bytes,9,opt,name=balancer,proto3" json:"balancer,omitempty"`
-	Unlisted    uint64                 `protobuf:"varint,10,opt,name=unlisted,proto3" json:"unlisted,omitempty"` // UNDER_REPLICATED containers that no object needs, because om lists no blocks of them
-	Steps       []*PlannedStep         `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"`        // if a plan was requested
-	// Containers that may lack copies or shards, although their health does not say so yet: they are open and a member
-	// is lost, or a write to a member has failed and the members have not been compared since.
-	Doubtful      uint64          `protobuf:"varint,13,opt,name=doubtful,proto3" json:"doubtful,omitempty"`
-	Encoding      *EncodingReport `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Running       bool                   `protobuf:"varint,1,opt,name=running,proto3" json:"running,omitempty"`
+	LeaderReady   bool                   `protobuf:"varint,2,opt,name=leader_ready,json=leaderReady,proto3" json:"leader_ready,omitempty"`                                                                  // every datanode has reported or is dead, so the report is complete
+	ByState       map[string]uint64      `protobuf:"bytes,3,rep,name=by_state,json=byState,proto3" json:"by_state,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`    // containers, by name of their state
+	ByHealth      map[string]uint64      `protobuf:"bytes,4,rep,name=by_health,json=byHealth,proto3" json:"by_health,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as ContainerInfo.health
+	Samples       map[string]*SampleIDs  `protobuf:"bytes,5,rep,name=samples,proto3" json:"samples,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                    // some ids, by health
+	Orders        uint64                 `protobuf:"varint,6,opt,name=orders,proto3" json:"orders,omitempty"`                                                                                               // under way
+	BytesToCopy   uint64                 `protobuf:"varint,7,opt,name=bytes_to_copy,json=bytesToCopy,proto3" json:"bytes_to_copy,omitempty"`                                                                // estimated
+	ReportedNs    int64                  `protobuf:"varint,8,opt,name=reported_ns,json=reportedNs,proto3" json:"reported_ns,omitempty"`
+	Balancer      *Balancer              `protobuf:"bytes,9,opt,name=balancer,proto3" json:"balancer,omitempty"`
+	Steps         []*PlannedStep         `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"` // if a plan was requested
+	Encoding      *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10602,25 +10646,11 @@ func (x *ReplicationReport) GetBalancer() *Balancer {
 	return nil
 }
 
-func (x *ReplicationReport) GetUnlisted() uint64 {
-	if x != nil {
-		return x.Unlisted
-	}
-	return 0
-}
-
 func (x *ReplicationReport) GetSteps() []*PlannedStep {
 	if x != nil {
 		return x.Steps
 	}
 	return nil
-}
-
-func (x *ReplicationReport) GetDoubtful() uint64 {
-	if x != nil {
-		return x.Doubtful
-	}
-	return 0
 }
 
 func (x *ReplicationReport) GetEncoding() *EncodingReport {
@@ -11700,6 +11730,7 @@ func (x *GetStatus) GetRoomFor() *ReplicationConfig {
 
 type ClusterStatus struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
+	Safety             *Safety                `protobuf:"bytes,900,opt,name=safety,proto3" json:"safety,omitempty"`
 	Problems           []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`                           // the worst first; none: everything is fine
 	Objects            uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                            // all versions
 	ObjectBytes        uint64                 `protobuf:"varint,3,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"` // their sizes, without replicas
@@ -11753,6 +11784,13 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *ClusterStatus) GetSafety() *Safety {
+	if x != nil {
+		return x.Safety
+	}
+	return nil
 }
 
 func (x *ClusterStatus) GetProblems() []*Problem {
@@ -12336,6 +12374,8 @@ type GroupInfo struct {
 	Machine       string     `protobuf:"bytes,201,opt,name=machine,proto3" json:"machine,omitempty"`                                // its setting mini.machine.name
 	Sums          []*RowSum  `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
 	Damage        []*Finding `protobuf:"bytes,421,rep,name=damage,proto3" json:"damage,omitempty"`                                  // what GetGroup.scrub has found
+	Place         *Place     `protobuf:"bytes,900,opt,name=place,proto3" json:"place,omitempty"`
+	CaughtUp      bool       `protobuf:"varint,901,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"` // it follows a leader closely, and has a vote
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12529,6 +12569,20 @@ func (x *GroupInfo) GetDamage() []*Finding {
 		return x.Damage
 	}
 	return nil
+}
+
+func (x *GroupInfo) GetPlace() *Place {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
+func (x *GroupInfo) GetCaughtUp() bool {
+	if x != nil {
+		return x.CaughtUp
+	}
+	return false
 }
 
 // RowSum is the number of an om's rows and the sum of their hashes, after the entry with this index and term.
@@ -20094,7 +20148,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\"\x85@\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x99A\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -20218,7 +20272,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fadopt_datanodes\x18\xe8\x02 \x01(\v2\x18.ozone.om.AdoptDatanodesB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0eadoptDatanodes\x12?\n" +
 	"\n" +
 	"get_status\x18\xb7\x01 \x01(\v2\x13.ozone.om.GetStatusB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\tgetStatus\x12N\n" +
-	"\x0freport_problems\x18\xbb\x01 \x01(\v2\x18.ozone.om.ReportProblemsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0ereportProblems\x12<\n" +
+	"\x0freport_problems\x18\xbb\x01 \x01(\v2\x18.ozone.om.ReportProblemsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0ereportProblems\x12?\n" +
+	"\n" +
+	"check_stop\x18\x84\a \x01(\v2\x13.ozone.om.CheckStopB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\tcheckStop\x12Q\n" +
+	"\x10announce_gateway\x18\x85\a \x01(\v2\x19.ozone.om.AnnounceGatewayB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0fannounceGateway\x12<\n" +
 	"\tlease_job\x18\xc8\x01 \x01(\v2\x12.ozone.om.LeaseJobB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\bleaseJob\x12C\n" +
 	"\fchange_disks\x18\xc2\x03 \x01(\v2\x15.ozone.om.ChangeDisksB\x06\x82\xb5\x18\x02\b\x04H\x00R\vchangeDisks\x12M\n" +
 	"\x10resume_from_copy\x18\x82\x01 \x01(\v2\x18.ozone.om.ResumeFromCopyB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0eresumeFromCopy\x12P\n" +
@@ -20269,7 +20326,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xbf\x12\n" +
+	"\x05LOCAL\x10\x05\"\xf9\x12\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -20305,7 +20362,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fmissing_objects\x18x \x01(\v2\x18.ozone.om.MissingObjectsH\x00R\x0emissingObjects\x12'\n" +
 	"\x03iam\x18\xaa\x01 \x01(\v2\x12.ozone.om.IAMStateH\x00R\x03iam\x12(\n" +
 	"\x05usage\x18\xb4\x01 \x01(\v2\x0f.ozone.om.UsageH\x00R\x05usage\x122\n" +
-	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x122\n" +
+	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x128\n" +
+	"\vstop_answer\x18\x84\a \x01(\v2\x14.ozone.om.StopAnswerH\x00R\n" +
+	"stopAnswer\x122\n" +
 	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x129\n" +
 	"\atargets\x18\xc9\x01 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargets\x12/\n" +
 	"\x06unsent\x18\xca\x01 \x01(\v2\x14.ozone.om.UnsentListH\x00R\x06unsent\x121\n" +
@@ -21069,7 +21128,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\x12\x15\n" +
 	"\x05nodes\x18\xc9\x01 \x03(\tR\x05nodes\x12\x1a\n" +
 	"\x05shard\x18\xca\x01 \x01(\rH\x00R\x05shard\x88\x01\x01B\b\n" +
-	"\x06_shard\"\x94\x06\n" +
+	"\x06_shard\"\xdc\x05\n" +
 	"\x11ReplicationReport\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12!\n" +
 	"\fleader_ready\x18\x02 \x01(\bR\vleaderReady\x12C\n" +
@@ -21080,11 +21139,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rbytes_to_copy\x18\a \x01(\x04R\vbytesToCopy\x12\x1f\n" +
 	"\vreported_ns\x18\b \x01(\x03R\n" +
 	"reportedNs\x12.\n" +
-	"\bbalancer\x18\t \x01(\v2\x12.ozone.om.BalancerR\bbalancer\x12\x1a\n" +
-	"\bunlisted\x18\n" +
-	" \x01(\x04R\bunlisted\x12+\n" +
-	"\x05steps\x18\v \x03(\v2\x15.ozone.om.PlannedStepR\x05steps\x12\x1a\n" +
-	"\bdoubtful\x18\r \x01(\x04R\bdoubtful\x125\n" +
+	"\bbalancer\x18\t \x01(\v2\x12.ozone.om.BalancerR\bbalancer\x12+\n" +
+	"\x05steps\x18\v \x03(\v2\x15.ozone.om.PlannedStepR\x05steps\x125\n" +
 	"\bencoding\x18\xc8\x01 \x01(\v2\x18.ozone.om.EncodingReportR\bencoding\x1a:\n" +
 	"\fByStateEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -21203,8 +21259,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bNodeList\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"C\n" +
 	"\tGetStatus\x126\n" +
-	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\"\x86\x06\n" +
-	"\rClusterStatus\x12-\n" +
+	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\"\xb1\x06\n" +
+	"\rClusterStatus\x12)\n" +
+	"\x06safety\x18\x84\a \x01(\v2\x10.ozone.om.SafetyR\x06safety\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12!\n" +
 	"\fobject_bytes\x18\x03 \x01(\x04R\vobjectBytes\x12\x1d\n" +
@@ -21267,7 +21324,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
 	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\" \n" +
 	"\bGetGroup\x12\x14\n" +
-	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\xa6\x05\n" +
+	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\xec\x05\n" +
 	"\tGroupInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -21294,7 +21351,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12\x19\n" +
 	"\amachine\x18\xc9\x01 \x01(\tR\amachine\x12%\n" +
 	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sums\x12*\n" +
-	"\x06damage\x18\xa5\x03 \x03(\v2\x11.ozone.om.FindingR\x06damage\"Z\n" +
+	"\x06damage\x18\xa5\x03 \x03(\v2\x11.ozone.om.FindingR\x06damage\x12&\n" +
+	"\x05place\x18\x84\a \x01(\v2\x0f.ozone.om.PlaceR\x05place\x12\x1c\n" +
+	"\tcaught_up\x18\x85\a \x01(\bR\bcaughtUp\"Z\n" +
 	"\x06RowSum\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -22214,29 +22273,34 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ReplaceLocks_Version)(nil),      // 231: ozone.om.ReplaceLocks.Version
 	(*ListUnsent)(nil),                // 232: ozone.om.ListUnsent
 	(*FinishUnsent)(nil),              // 233: ozone.om.FinishUnsent
-	(*LeaseJob)(nil),                  // 234: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 235: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 236: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 237: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 238: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 239: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 240: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 241: ozone.common.Error
-	(*BackupState)(nil),               // 242: ozone.om.BackupState
-	(*JobLease)(nil),                  // 243: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 244: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 245: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 246: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 247: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 248: ozone.common.Block
-	(*commonpb.Node)(nil),             // 249: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 250: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 251: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 252: ozone.datanode.ContainerState
-	(*JobStatus)(nil),                 // 253: ozone.om.JobStatus
-	(*Finding)(nil),                   // 254: ozone.om.Finding
-	(*ReplicationRule)(nil),           // 255: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 256: google.protobuf.FieldOptions
+	(*CheckStop)(nil),                 // 234: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 235: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 236: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 237: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 238: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 239: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 240: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 241: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 242: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 243: ozone.common.Error
+	(*BackupState)(nil),               // 244: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 245: ozone.om.StopAnswer
+	(*JobLease)(nil),                  // 246: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 247: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 248: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 249: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 250: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 251: ozone.common.Block
+	(*commonpb.Node)(nil),             // 252: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 253: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 254: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 255: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 256: ozone.om.Safety
+	(*JobStatus)(nil),                 // 257: ozone.om.JobStatus
+	(*Finding)(nil),                   // 258: ozone.om.Finding
+	(*Place)(nil),                     // 259: ozone.om.Place
+	(*ReplicationRule)(nil),           // 260: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 261: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -22315,350 +22379,355 @@ var file_ompb_om_proto_depIdxs = []int32{
 	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	234, // 76: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	110, // 77: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	124, // 78: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	146, // 79: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	122, // 80: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	235, // 81: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	236, // 82: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	139, // 83: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	237, // 84: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	238, // 85: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	239, // 86: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	240, // 87: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	170, // 88: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	167, // 89: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	175, // 90: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	177, // 91: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	179, // 92: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	180, // 93: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	181, // 94: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	182, // 95: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	183, // 96: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	184, // 97: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	185, // 98: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	189, // 99: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	192, // 100: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	201, // 101: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	204, // 102: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	206, // 103: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	195, // 104: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	196, // 105: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	197, // 106: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	207, // 107: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 108: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	241, // 109: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 110: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 111: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 112: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 113: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 114: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	53,  // 115: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	58,  // 116: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	55,  // 117: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 118: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	66,  // 119: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	69,  // 120: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	71,  // 121: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	75,  // 122: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	77,  // 123: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	106, // 124: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	102, // 125: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 126: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	147, // 127: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	152, // 128: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 129: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	82,  // 130: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	87,  // 131: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	92,  // 132: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	115, // 133: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 134: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	242, // 135: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	163, // 136: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	96,  // 137: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	158, // 138: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 139: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	108, // 140: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	243, // 141: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	244, // 142: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	245, // 143: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 144: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	171, // 145: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	168, // 146: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	176, // 147: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	178, // 148: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	187, // 149: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	186, // 150: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	190, // 151: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	202, // 152: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	205, // 153: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	246, // 154: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 155: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 156: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 157: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 158: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 159: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 160: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 161: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 162: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 163: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 164: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	212, // 165: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 166: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	166, // 167: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	194, // 168: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 169: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 170: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 171: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 172: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 173: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 174: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 175: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 176: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 177: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 178: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 179: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	188, // 180: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 181: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	247, // 182: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	213, // 183: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 184: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	214, // 185: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 186: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 187: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	215, // 188: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 189: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 190: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	216, // 191: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	217, // 192: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	218, // 193: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 194: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	211, // 195: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 196: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 197: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	248, // 198: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 199: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 200: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 201: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 202: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 203: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	203, // 204: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 205: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 206: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 207: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	248, // 208: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 209: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 210: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 211: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 212: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 213: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	165, // 214: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 215: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 216: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	219, // 217: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	249, // 218: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	250, // 219: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 220: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 221: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 222: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 223: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 224: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 225: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 226: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 227: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 228: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	241, // 229: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 230: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 231: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 232: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 233: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 234: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 235: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 236: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 237: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 238: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	165, // 239: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 240: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 241: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 242: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 243: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	220, // 244: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 245: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 246: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 247: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 248: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 249: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 250: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 251: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 252: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 253: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 254: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 255: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 256: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 257: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 258: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 259: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	198, // 260: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 261: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 262: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 263: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	248, // 264: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 265: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	248, // 266: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 267: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 268: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 269: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 270: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 271: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 272: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 273: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 274: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 275: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 276: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 277: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	221, // 278: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	78,  // 279: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	251, // 280: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	249, // 281: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	250, // 282: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	251, // 283: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	251, // 284: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	248, // 285: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	252, // 286: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 287: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	250, // 288: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	252, // 289: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 290: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 291: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	249, // 292: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 293: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	222, // 294: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 295: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	223, // 296: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	224, // 297: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	225, // 298: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 299: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 300: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 301: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 302: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 303: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 304: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 305: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	226, // 306: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	227, // 307: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 308: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	251, // 309: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 310: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 311: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 312: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	249, // 313: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 314: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 315: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 316: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	112, // 317: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 318: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 319: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	253, // 320: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 321: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 322: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 323: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 324: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 325: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	254, // 326: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	3,   // 327: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 328: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	250, // 329: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	252, // 330: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	249, // 331: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	250, // 332: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	141, // 333: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	251, // 334: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	142, // 335: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	147, // 336: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 337: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	155, // 338: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	154, // 339: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	154, // 340: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	160, // 341: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 342: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 343: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	161, // 344: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	188, // 345: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 346: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	168, // 347: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	169, // 348: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 349: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	165, // 350: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	165, // 351: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	173, // 352: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	172, // 353: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	172, // 354: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	172, // 355: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	172, // 356: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	172, // 357: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	174, // 358: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 359: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	241, // 360: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	174, // 361: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 362: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 363: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	241, // 364: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 365: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 366: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 367: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 368: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 369: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 370: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 371: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 372: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 373: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 374: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 375: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 376: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 377: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 378: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 379: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 380: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 381: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 382: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 383: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 384: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 385: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	213, // 386: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	244, // 387: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	198, // 388: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	199, // 389: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 390: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	165, // 391: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	165, // 392: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	228, // 393: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	229, // 394: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	198, // 395: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 396: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 397: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	230, // 398: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 399: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	231, // 400: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 401: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 402: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 403: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	255, // 404: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 405: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 406: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 407: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	241, // 408: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	198, // 409: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	203, // 410: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	203, // 411: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	256, // 412: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	256, // 413: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 414: ozone.om.operation:type_name -> ozone.om.Operation
-	415, // [415:415] is the sub-list for method output_type
-	415, // [415:415] is the sub-list for method input_type
-	414, // [414:415] is the sub-list for extension type_name
-	412, // [412:414] is the sub-list for extension extendee
-	0,   // [0:412] is the sub-list for field type_name
+	234, // 76: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	235, // 77: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	236, // 78: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	110, // 79: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	124, // 80: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	146, // 81: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	122, // 82: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	237, // 83: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	238, // 84: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	139, // 85: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	239, // 86: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	240, // 87: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	241, // 88: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	242, // 89: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	170, // 90: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	167, // 91: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	175, // 92: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	177, // 93: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	179, // 94: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	180, // 95: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	181, // 96: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	182, // 97: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	183, // 98: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	184, // 99: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	185, // 100: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	189, // 101: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	192, // 102: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	201, // 103: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	204, // 104: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	206, // 105: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	195, // 106: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	196, // 107: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	197, // 108: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	207, // 109: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 110: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	243, // 111: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 112: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 113: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 114: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 115: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 116: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	53,  // 117: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	58,  // 118: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	55,  // 119: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 120: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	66,  // 121: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	69,  // 122: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	71,  // 123: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	75,  // 124: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	77,  // 125: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	106, // 126: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	102, // 127: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 128: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	147, // 129: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	152, // 130: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 131: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	82,  // 132: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	87,  // 133: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	92,  // 134: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	115, // 135: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 136: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	244, // 137: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	163, // 138: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	96,  // 139: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	158, // 140: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 141: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	108, // 142: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	245, // 143: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	246, // 144: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	247, // 145: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	248, // 146: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 147: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	171, // 148: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	168, // 149: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	176, // 150: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	178, // 151: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	187, // 152: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	186, // 153: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	190, // 154: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	202, // 155: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	205, // 156: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	249, // 157: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 158: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 159: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 160: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 161: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 162: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 163: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 164: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 165: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 166: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 167: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	212, // 168: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 169: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	166, // 170: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	194, // 171: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 172: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 173: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 174: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 175: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 176: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 177: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 178: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 179: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 180: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 181: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 182: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	188, // 183: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 184: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	250, // 185: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	213, // 186: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 187: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	214, // 188: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 189: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 190: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	215, // 191: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 192: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 193: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	216, // 194: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	217, // 195: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	218, // 196: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 197: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	211, // 198: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 199: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 200: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	251, // 201: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 202: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 203: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 204: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 205: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 206: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	203, // 207: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 208: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 209: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 210: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	251, // 211: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 212: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 213: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 214: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 215: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 216: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	165, // 217: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 218: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 219: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	219, // 220: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	252, // 221: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	253, // 222: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 223: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 224: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 225: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 226: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 227: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 228: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 229: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 230: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 231: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	243, // 232: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 233: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 234: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 235: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 236: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 237: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 238: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 239: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 240: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 241: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	165, // 242: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 243: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 244: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 245: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 246: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	220, // 247: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 248: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 249: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 250: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 251: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 252: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 253: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 254: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 255: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 256: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 257: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 258: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 259: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 260: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 261: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 262: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	198, // 263: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 264: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 265: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 266: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	251, // 267: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 268: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	251, // 269: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 270: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 271: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 272: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 273: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 274: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 275: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 276: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 277: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 278: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 279: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 280: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	221, // 281: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	78,  // 282: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	254, // 283: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	252, // 284: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	253, // 285: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	254, // 286: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	254, // 287: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	251, // 288: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	255, // 289: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 290: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	253, // 291: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	255, // 292: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 293: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 294: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	252, // 295: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 296: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	222, // 297: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 298: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	223, // 299: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	224, // 300: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	225, // 301: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 302: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 303: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 304: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 305: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 306: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 307: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 308: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	226, // 309: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	227, // 310: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 311: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	254, // 312: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 313: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 314: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 315: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	252, // 316: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 317: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 318: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 319: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	256, // 320: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	112, // 321: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 322: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 323: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	257, // 324: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 325: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 326: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 327: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 328: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 329: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	258, // 330: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	259, // 331: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 332: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 333: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	253, // 334: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	255, // 335: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	252, // 336: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	253, // 337: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	141, // 338: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	254, // 339: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	142, // 340: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	147, // 341: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 342: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	155, // 343: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	154, // 344: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	154, // 345: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	160, // 346: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 347: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 348: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	161, // 349: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	188, // 350: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 351: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	168, // 352: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	169, // 353: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 354: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	165, // 355: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	165, // 356: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	173, // 357: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	172, // 358: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	172, // 359: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	172, // 360: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	172, // 361: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	172, // 362: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	174, // 363: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 364: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	243, // 365: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	174, // 366: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 367: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 368: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	243, // 369: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 370: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 371: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	165, // 372: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 373: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 374: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 375: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 376: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	187, // 377: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 378: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	165, // 379: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	165, // 380: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	191, // 381: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 382: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 383: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 384: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	165, // 385: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 386: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	193, // 387: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	193, // 388: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 389: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 390: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	213, // 391: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	247, // 392: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	198, // 393: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	199, // 394: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 395: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	165, // 396: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	165, // 397: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	228, // 398: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	229, // 399: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	198, // 400: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 401: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 402: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	230, // 403: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 404: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	231, // 405: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 406: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	188, // 407: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 408: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	260, // 409: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 410: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 411: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 412: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	243, // 413: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	198, // 414: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	203, // 415: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	203, // 416: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	261, // 417: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	261, // 418: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 419: ozone.om.operation:type_name -> ozone.om.Operation
+	420, // [420:420] is the sub-list for method output_type
+	420, // [420:420] is the sub-list for method input_type
+	419, // [419:420] is the sub-list for extension type_name
+	417, // [417:419] is the sub-list for extension extendee
+	0,   // [0:417] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22670,6 +22739,7 @@ func file_ompb_om_proto_init() {
 	file_ompb_bucket_replication_proto_init()
 	file_ompb_check_proto_init()
 	file_ompb_jobs_proto_init()
+	file_ompb_safety_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_CreateVolume)(nil),
 		(*Request_DeleteVolume)(nil),
@@ -22747,6 +22817,8 @@ func file_ompb_om_proto_init() {
 		(*Request_AdoptDatanodes)(nil),
 		(*Request_GetStatus)(nil),
 		(*Request_ReportProblems)(nil),
+		(*Request_CheckStop)(nil),
+		(*Request_AnnounceGateway)(nil),
 		(*Request_LeaseJob)(nil),
 		(*Request_ChangeDisks)(nil),
 		(*Request_ResumeFromCopy)(nil),
@@ -22812,6 +22884,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Iam)(nil),
 		(*Response_Usage)(nil),
 		(*Response_Status)(nil),
+		(*Response_StopAnswer)(nil),
 		(*Response_JobLease)(nil),
 		(*Response_Targets)(nil),
 		(*Response_Unsent)(nil),

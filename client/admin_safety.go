@@ -1,0 +1,58 @@
+package client
+
+import (
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Safety says what may fail without the loss of anything that the store has acknowledged.
+type Safety struct {
+	Summary  string     `json:"summary"` // such as "Any 2 disks may fail."
+	Unknown  bool       `json:"unknown"` // only confirmed copies were counted, and the true numbers may be higher
+	Store    Tolerance  `json:"store"`   // the lower of the next two
+	Data     *Tolerance `json:"data"`    // nil while there are no data
+	Metadata Tolerance  `json:"metadata"`
+}
+
+// Tolerance is how many disks, or machines, or racks may fail, whichever they are.
+type Tolerance struct {
+	Disks    int `json:"disks"`
+	Machines int `json:"machines"`
+	Racks    int `json:"racks"`
+}
+
+func safetyFrom(s *ompb.Safety) Safety {
+	out := Safety{Summary: s.GetSummary(), Unknown: s == nil || s.Unknown, Store: toleranceFrom(s.GetStore()),
+		Metadata: toleranceFrom(s.GetMetadata())}
+	if s.GetData() != nil {
+		out.Data = new(toleranceFrom(s.Data))
+	}
+	return out
+}
+
+func toleranceFrom(t *ompb.Tolerance) Tolerance {
+	return Tolerance{int(t.GetDisks()), int(t.GetMachines()), int(t.GetRacks())}
+}
+
+// StopAnswer is the result of OKToStop.
+type StopAnswer struct {
+	OK         bool     `json:"ok"`
+	Servers    []string `json:"servers,omitempty"`    // what the names stand for
+	Neighbours []string `json:"neighbours,omitempty"` // other servers on the same machines, which must go on running
+	Reasons    []string `json:"reasons,omitempty"`    // why not, in sentences
+}
+
+// OKToStop asks whether the store would keep all data and go on working without the named servers, disks and machines.
+// It reserves nothing. A name that om does not know is an InvalidArgument.
+func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.CheckStop{Names: names}))
+	a := resp.GetStopAnswer()
+	return StopAnswer{a.GetOk(), a.GetServers(), a.GetNeighbours(), a.GetReasons()}, err
+}
+
+// AnnounceGateway tells om that a gateway takes requests. name is its host name and port.
+func (c *Client) AnnounceGateway(ctx context.Context, name, bootID string) error {
+	_, err := c.submit(ctx, ompb.New(&ompb.AnnounceGateway{Name: name, BootId: bootID}))
+	return err
+}

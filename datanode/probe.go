@@ -1,0 +1,87 @@
+package datanode
+
+import (
+	"context"
+	"os"
+	"sync"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// probe answers "dn.Probe". It looks at the disks, and returns when the leader has all that this datanode knows.
+func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
+	if err := s.checkNode(req.GetNode()); err != nil {
+		return nil, err
+	}
+	if err := s.set.ProbeDisks(ctx, req.GetWrite()); err != nil {
+		return nil, err
+	}
+	for number := s.probes.begin(); ; {
+		next := s.probes.pending(number, req.GetTerm())
+		if next == nil {
+			hostname, _ := os.Hostname() // "" is no name
+			return &dnpb.ProbeResponse{Hostname: hostname}, nil
+		}
+		s.wake()
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return nil, ozerr.Ended(ctx, "reporting to the leader")
+		}
+	}
+}
+
+// probes lets a probe wait for a heartbeat that was put together after the probe had begun.
+type probes struct {
+	mu       sync.Mutex
+	begun    uint64        // the number of the latest probe
+	reported uint64        // the latest probe that a heartbeat has covered
+	term     uint64        // of the leader that has taken this heartbeat
+	next     chan struct{} // closed at the next response of a leader; nil: no probe waits
+}
+
+// begin returns the number of a new probe.
+func (p *probes) begin() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.begun++
+	return p.begun
+}
+
+// latest returns the number of the last probe that has begun.
+func (p *probes) latest() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.begun
+}
+
+// pending returns nil if the leader of a term has the reports for a probe, otherwise a channel to wait for.
+func (p *probes) pending(number, term uint64) <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.reported >= number && p.term == term {
+		return nil
+	}
+	if p.next == nil {
+		p.next = make(chan struct{})
+	}
+	return p.next
+}
+
+// handleResponse handles the response to a heartbeat that was begun after the probe with this number. The first
+// heartbeat to a new leader is not enough, because only the next one repeats the damage that the old leader knew.
+func (p *probes) handleResponse(number uint64, hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
+	if !response.GetLeader() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !response.WantFullReport && hb.ReportedTerm == response.Term && len(hb.BadBlocks) < maxBadSent {
+		p.reported, p.term = number, response.Term
+	}
+	if p.next != nil {
+		close(p.next)
+		p.next = nil
+	}
+}

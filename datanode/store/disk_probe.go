@@ -1,0 +1,37 @@
+package store
+
+import (
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// ProbeDisks returns an error if a disk that the reports count on is no longer there, and then requests a check. With
+// write, it also writes a file to each disk, which wakes those that sleep. A Set that is about to stop fails too.
+func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
+	if s.draining.Load() {
+		return errDraining
+	}
+	return s.eachDisk(func(d *disk) error {
+		if d.usable() != nil {
+			return nil
+		}
+		return d.do(ctx, func() error { return d.probe(ctx, write, s.opt.Check.Size) })
+	})
+}
+
+func (d *disk) probe(ctx context.Context, write bool, size int) error {
+	if d.checkTurn.LockContext(ctx) != nil {
+		return ozerr.Ended(ctx, "waiting for a check of the disk")
+	}
+	defer d.checkTurn.Unlock()
+	err := d.checkMark()
+	if err == nil && write {
+		err = d.check(size)
+	}
+	if err == nil || isFull(err) {
+		return nil
+	}
+	d.requestCheck()
+	return ozerr.Wrap(ozerr.DiskFailed, err, "disk %s", d.Dir)
+}

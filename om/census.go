@@ -1,0 +1,209 @@
+package om
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/membership"
+	"github.com/mini-ozone/mini-ozone/om/safety"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// How long a datanode may take to answer a probe, without and with a write to its disks.
+const (
+	probeTimeout      = 1500 * time.Millisecond
+	writeProbeTimeout = 3 * time.Second
+)
+
+// mayFail returns what may fail now, and what the oms have said of themselves.
+func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, []membership.Standing, error) {
+	began := time.Now()
+	for again := true; ; again = false {
+		census, oms, err := s.takeCensus(ctx, t, false)
+		if err != nil {
+			return nil, nil, err
+		}
+		// A container that has got its first block during the census is confirmed by a second one.
+		result := census.MayFail()
+		if !again || result.UnconfirmedContainers == 0 || time.Since(began) > probeTimeout/3 {
+			return result, oms, nil
+		}
+	}
+}
+
+// mayFailForMetrics returns nil if this om does not lead.
+func (s *Server) mayFailForMetrics() *ompb.Safety {
+	t := s.currentTerm()
+	if t == nil || !s.isOpen() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, 2*probeTimeout)
+	defer cancel()
+	result, _, err := s.mayFail(ctx, t)
+	if err != nil {
+		return safety.Unknown()
+	}
+	return result
+}
+
+// checkStop answers CheckStop.
+func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckStop) (*ompb.Response, error) {
+	var gateways []safety.Server
+	var waiting sync.WaitGroup
+	waiting.Go(func() { gateways = t.gateways.Await(ctx, t.since) })
+	census, _, err := s.takeCensus(ctx, t, true)
+	if waiting.Wait(); err != nil {
+		return nil, err
+	}
+	census.AddGateways(gateways)
+	answer, err := census.MayStop(req.Names)
+	return &ompb.Response{Result: &ompb.Response_StopAnswer{StopAnswer: answer}}, err
+}
+
+// takeCensus asks all oms and datanodes, and then counts the copies. With write, the datanodes test their disks.
+func (s *Server) takeCensus(ctx context.Context, t *leaderState,
+	write bool) (c *safety.Census, oms []membership.Standing, err error) {
+	nodes := t.nodes.All()
+	c = &safety.Census{Servers: make([]safety.Server, len(nodes))}
+	var asking sync.WaitGroup
+	for i, n := range nodes {
+		asking.Go(func() {
+			c.Servers[i] = s.probeDatanode(ctx, n.Node, &dnpb.ProbeRequest{Node: n.Node.Id, Term: t.term, Write: write})
+		})
+	}
+	oms = s.member.Standings(ctx)
+	asking.Wait()
+	if err := s.node.ReadIndex(ctx); err != nil {
+		return nil, nil, err
+	} else if s.currentTerm() != t {
+		return nil, nil, ozerr.New(ozerr.NotLeader, "leadership changed")
+	}
+	fresh := map[string]bool{}
+	for _, n := range c.Servers {
+		fresh[n.ID] = n.Condition == safety.Good
+	}
+	if c.Data, err = t.repair.Copies(fresh, s.cfg.Blocks.LeastReplicas(3)); err != nil {
+		return nil, nil, err
+	}
+	c.Services = append(c.Services, s.writeService(c.Servers))
+	s.countOMs(c, oms, t.term)
+	if s.cfg.DiskSet != nil {
+		set, err := s.cfg.DiskSet()
+		if err != nil {
+			return nil, nil, err
+		}
+		c.UseDisks(set)
+	}
+	return c, oms, nil
+}
+
+// probeDatanode describes a datanode. It is good only if it reports now, because its last heartbeat may be from just
+// before it was stopped.
+func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.ProbeRequest) safety.Server {
+	st := s.view.Status(n.Id)
+	if n.Id == ompb.BackupNode {
+		backup := safety.Server{ID: n.Id, Kind: safety.Backup, Title: "the backup"}
+		if st.Health == fleet.Healthy {
+			backup.Condition = safety.Good
+		}
+		return backup
+	}
+	host, _, _ := net.SplitHostPort(n.Address) // "" is no name
+	server := safety.Server{ID: n.Id, Kind: safety.Datanode, Title: fmt.Sprintf("datanode %s (%s)", n.Host, n.Id),
+		Names: []string{n.Id, n.Host, n.Address, host}, Machine: fleet.DomainOf(n).Machine, Rack: knownRack(n)}
+	justStarted := s.view.Now().Sub(s.view.Listening()) < s.cfg.Placement.StaleAfter
+	if st.Health == fleet.Healthy || justStarted {
+		server.Condition = safety.Unconfirmed
+		if resp, err := s.probe(ctx, n.Address, req); err == nil {
+			server.Condition, server.Names = safety.Good, append(server.Names, resp.Hostname)
+		}
+		st = s.view.Status(n.Id)
+	}
+	server.BootID = st.Machine
+	for _, d := range st.Disks {
+		server.Disks = append(server.Disks, safety.Disk{Path: d.Path, Device: d.Device})
+	}
+	return server
+}
+
+func (s *Server) probe(ctx context.Context, address string, req *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
+	timeout := probeTimeout
+	if req.Write {
+		timeout = writeProbeTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	client := rpc.NewClient(address, rpc.ClientOptions{Dial: s.cfg.Raft.Network.Dial, Key: s.admin, Conns: 1})
+	defer client.Close()
+	resp := &dnpb.ProbeResponse{}
+	return resp, client.Call(ctx, "dn.Probe", req, resp)
+}
+
+// knownRack returns the rack of a server, "" if none is configured.
+func knownRack(n *commonpb.Node) string {
+	if rack := fleet.DomainOf(n).Rack; rack != fleet.DefaultRack {
+		return rack
+	}
+	return ""
+}
+
+// leastReplicas returns how many datanodes a write with the default replication needs.
+func (s *Server) leastReplicas() int {
+	if factor := s.cfg.Blocks.Replication; s.view.Copies(factor) == factor {
+		return s.cfg.Blocks.LeastReplicas(factor)
+	}
+	return 1 // a mirror
+}
+
+// writeService returns the datanodes that take new blocks.
+func (s *Server) writeService(datanodes []safety.Server) safety.Service {
+	service := safety.Service{Group: safety.Group{Need: s.leastReplicas()},
+		Outage: "Too few disks could take new objects, so uploads would fail."}
+	for _, n := range datanodes {
+		if s.view.AllUsable([]string{n.ID}, s.cfg.Blocks.MinFree) {
+			service.Copies = append(service.Copies, safety.Copy{Server: n.ID, Condition: safety.Good})
+		}
+	}
+	return service
+}
+
+// countOMs adds the oms. An entry of the log may be on no more than a majority, so the metadata needs a majority.
+func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term uint64) {
+	voters := 0
+	for _, m := range oms {
+		address := s.withAddress(m.Role).RPCAddress
+		host, _, _ := net.SplitHostPort(cmp.Or(address, m.RaftAddress)) // "" is no name
+		place := m.Info.GetPlace()
+		node := &commonpb.Node{Host: place.GetHostname(), Address: address}
+		s.racks.Locate(node)
+		server := safety.Server{ID: "om " + m.ID, Kind: safety.OM, Title: "om " + m.ID,
+			Names: []string{m.ID, address, host, node.Host}, BootID: cmp.Or(m.Info.GetBootId(), node.Host),
+			Machine: m.Machine, Rack: knownRack(node)}
+		if place != nil {
+			server.Disks = []safety.Disk{{Path: place.Directory, Device: place.Device}}
+		}
+		if m.ID == s.cfg.ID || keepsUp(m, term) {
+			server.Condition = safety.Good
+		}
+		if m.Voter {
+			voters++
+			c.Metadata.Copies = append(c.Metadata.Copies, safety.Copy{Server: server.ID, Condition: safety.Good})
+		}
+		c.Servers = append(c.Servers, server)
+	}
+	c.Metadata.Need, c.Metadata.Wanted = voters/2+1, len(oms)
+}
+
+// keepsUp reports whether an om follows the leader of a term, has a vote, and could take over at once.
+func keepsUp(m membership.Standing, term uint64) bool {
+	return m.Answers && m.Differs == "" && m.Info.GetCaughtUp() && m.Info.GetTerm() == term
+}

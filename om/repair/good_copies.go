@@ -1,0 +1,201 @@
+// Which replicas and shards are known to have every block that was acknowledged.
+//
+// Invariant: a block is acknowledged only when all members have it, or after its container has begun to close because
+// of a failed write (client.ensureRepair). So the members of a container are complete unless it is doubtful: this
+// leader has heard of a failed write, or the container was no longer open when the term began. The doubt ends when the
+// container is closed and its members agree. What a datanode has lost while it was down shows in its comparison with
+// om's lists.
+
+package repair
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/safety"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// copyCount holds what one call of Copies knows besides the reports.
+type copyCount struct {
+	*survey
+	fresh      map[string]bool // see Copies
+	leastAcks  int             // likewise
+	compared   map[string]bool // by datanode, see ReportCompared
+	incomplete map[uint64]*check
+	badBlocks  map[replicaKey]bool
+	failed     map[uint64]bool // containers with a failed write
+	lastRound  *assessment
+}
+
+// Copies returns the copies of each container with blocks in use, whether their datanodes run or not. fresh has the
+// datanodes that have reported since the question was asked. leastAcks is how many of three replicas a write needs.
+func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
+	n := m.newCopyCount(fresh, leastAcks)
+	groups, others, err := n.restingCopies()
+	if err != nil {
+		return nil, err
+	}
+	add := func(info *ompb.ContainerInfo, listed func() bool) {
+		if listed() {
+			c := n.describe(info, func() bool { return true })
+			groups = append(groups, n.copiesOf(&c))
+		}
+	}
+	if others == nil {
+		err = m.loadContainers(add)
+	}
+	for _, id := range slices.Sorted(maps.Keys(others)) {
+		err = cmp.Or(err, m.loadContainer(id, add))
+	}
+	return groups, err
+}
+
+// newCopyCount reads each place of a finding before the place to which the finding moves, so none is missed.
+func (m *Manager) newCopyCount(fresh map[string]bool, leastAcks int) *copyCount {
+	n := &copyCount{survey: m.survey(m.now(), nil), fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
+	for id := range m.compared.Range {
+		n.compared[id.(string)] = true
+	}
+	n.incomplete = m.damage.pending()
+	m.running.addChecks(n.incomplete)
+	maps.DeleteFunc(n.incomplete, func(_ uint64, k *check) bool { return !k.urgent })
+	n.badBlocks = m.running.badBlocks()
+	n.failed = m.damage.failedWrites()
+	n.lastRound = m.last.Load()
+	return n
+}
+
+// restingCopies returns the copies of the containers whose members have agreed, and for which nothing has changed
+// since. others has the remaining containers, and is nil if that means all.
+func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bool, err error) {
+	n.assessing.Lock()
+	defer n.assessing.Unlock()
+	l := n.ledger
+	if others, _, err = n.changes(l, n.view.Touched()); others == nil || err != nil {
+		return nil, nil, err
+	}
+	for at := range n.badBlocks {
+		others[at.container] = true
+	}
+	for id := range n.incomplete {
+		others[id] = true
+	}
+	for id, r := range l.resting {
+		// With a datanode that is away, it matters whether any block is still in use.
+		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
+		if !r.agreed || (away && len(others) < maxLookups) {
+			others[id] = true
+		} else if !others[id] {
+			groups = append(groups, safety.Group{Copies: safety.GoodCopies(r.nodes), Need: r.need, Wanted: r.wanted})
+		}
+	}
+	return groups, others, nil
+}
+
+// maxLookups bounds the resting containers of which Copies reads the rows. The others count as in use.
+const maxLookups = 10_000
+
+// neededAndWanted returns how many members of a container are enough to read it, and how many it should have.
+func neededAndWanted(c *evaluation.Container) (need, wanted int) {
+	switch {
+	case c.Info.Encoding != nil:
+		return c.Scheme().Data, c.Scheme().Shards()
+	case c.Info.InBackup():
+		return 1, 1
+	}
+	return 1, c.Factor
+}
+
+func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
+	g.Need, g.Wanted = neededAndWanted(c)
+	members := c.Members()
+	complete := n.completeContents(c, members)
+	for _, r := range members {
+		g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: n.condition(c, r, complete)})
+	}
+	// Clients read only from members, but other holders may be the last source for a repair.
+	for _, r := range c.Replicas {
+		if !r.Member {
+			g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID})
+		}
+	}
+	for _, stray := range c.Strays {
+		g.Copies = append(g.Copies, safety.Copy{Server: stray.Node.ID})
+	}
+	return g
+}
+
+func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, complete []contentID) safety.Condition {
+	switch {
+	case c.Lacks && n.MissingObjectCount() > 0:
+		return safety.Gone
+	case r.Report == nil && r.Node.Known && c.Info.State == dnpb.ContainerState_CLOSED:
+		return safety.Gone
+	case r.Report == nil: // the first block may have been written after the report
+		return safety.Unconfirmed
+	case r.Report.State == dnpb.ContainerState_UNHEALTHY:
+		return safety.Damaged
+	case n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] || !slices.Contains(complete, contentOf(r.Report)):
+		return safety.Unconfirmed
+	}
+	return safety.Good
+}
+
+// completeContents returns those contents of the members that include every acknowledged block.
+func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
+	all, compared := map[contentID]int{}, map[contentID]int{}
+	for _, r := range members {
+		if r.Verified {
+			complete = append(complete, contentOf(r.Report))
+		}
+		if r.Report != nil && (n.fresh[r.Node.ID] || r.Report.State == dnpb.ContainerState_CLOSED) {
+			if all[contentOf(r.Report)]++; n.compared[r.Node.ID] {
+				compared[contentOf(r.Report)]++
+			}
+		}
+	}
+	if n.incomplete[c.Info.Id] != nil {
+		return complete
+	}
+	// If more members agree than can have missed a write, one of them has each block, and so all of them do.
+	for content, agreeing := range all {
+		if agreeing == len(members) || compared[content] > n.mayHaveMissed(c) {
+			complete = append(complete, content)
+		}
+	}
+	return complete
+}
+
+// mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ for a moment while
+// they write or delete blocks, so without a doubt only a lasting difference counts.
+func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
+	switch {
+	case !n.lastRound.doubts(c.Info) && !n.failed[c.Info.Id] && !c.Settled:
+		return 0
+	case c.Info.Encoding != nil: // a write needs one shard more than a read
+		return max(c.Scheme().Parity-1, 1)
+	}
+	return max(3-n.leastAcks, 1)
+}
+
+// doubts reports whether a container was doubtful in a round. Before the first round, all are that are not open.
+func (a *assessment) doubts(info *ompb.ContainerInfo) bool {
+	return a.doubtful[info.Id] || (a.made.IsZero() && info.State != dnpb.ContainerState_OPEN)
+}
+
+// agreed reports whether a container and all its members are closed, and these have the same content or were each
+// completed from om's list.
+func agreed(c *evaluation.Container) bool {
+	members, same, verified := c.Members(), true, true
+	for _, r := range members {
+		if r.Report.GetState() != dnpb.ContainerState_CLOSED {
+			return false
+		}
+		same, verified = same && contentOf(r.Report) == contentOf(members[0].Report), verified && r.Verified
+	}
+	return c.Info.State == dnpb.ContainerState_CLOSED && (same || verified)
+}

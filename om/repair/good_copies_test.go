@@ -1,0 +1,95 @@
+package repair
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/safety"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// copies lets the datanodes report, and returns the result of Copies.
+func (c *cluster) copies() []safety.Group {
+	fresh := map[string]bool{}
+	for _, d := range c.disks {
+		d.heartbeat()
+		fresh[d.node.Id] = d.up
+		c.repl.ReportCompared(d.node.Id, d.up)
+	}
+	c.audit.skip = true
+	seen := c.audit.seen // the next round must still find the changed rows
+	c.audit.seen = maps.Clone(seen)
+	defer func() { c.audit.skip, c.audit.seen = false, seen }()
+	groups, err := c.repl.Copies(fresh, 2)
+	if err != nil {
+		c.Fatal(err)
+	}
+	return groups
+}
+
+// goodCopies counts those of the only container.
+func (c *cluster) goodCopies() (n int) {
+	for _, one := range c.copies()[0].Copies {
+		if one.Condition == safety.Good {
+			n++
+		}
+	}
+	return n
+}
+
+func restingReplicas(t *testing.T) *cluster {
+	c := newCluster(t, "abc", 1)
+	c.setScheme("none")
+	c.write("THREE")
+	c.settle("none")
+	c.pass(time.Minute)
+	return c
+}
+
+// A replica lacks a block that the others have. It does not count from the first moment until its repair.
+func TestIncompleteReplicaDoesNotCount(t *testing.T) {
+	for name, event := range map[string]func(*cluster){
+		"a failed write":           func(c *cluster) { c.repl.ReportFailedWrite(1) },
+		"a new leader":             (*cluster).elect,
+		"a report of the datanode": func(c *cluster) { c.repl.ReportIncomplete(1) },
+	} {
+		c := restingReplicas(t)
+		short := c.member(1, 0).replicas[1]
+		short.blocks &^= 2
+		for event(c); short.blocks != twelveBlocks; c.tick() {
+			if c.goodCopies() > 2 {
+				t.Fatalf("after %s, a block has two copies, but the count is %v", name, c.copies())
+			}
+		}
+		c.until("three good copies after "+name, func() bool { return c.goodCopies() == 3 })
+	}
+}
+
+func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
+	c := restingReplicas(t)
+	c.repl.ReportBadBlock(c.member(1, 0).node.Id, &commonpb.BlockID{Container: 1, Local: 1})
+	waiting := c.goodCopies()
+	if err := c.repl.round(t.Context(), c.now); err != nil || waiting != 2 || c.goodCopies() != 2 {
+		t.Errorf("%d good copies before the repair, and %d during it; %v", waiting, c.goodCopies(), err)
+	}
+	c.until("three good copies", func() bool { return c.goodCopies() == 3 })
+}
+
+func TestDeletionsRaiseNoDoubt(t *testing.T) {
+	c := restingReplicas(t)
+	c.listed[1] &^= 2
+	if c.member(1, 0).replicas[1].blocks &^= 2; c.goodCopies() != 3 {
+		t.Error(c.copies())
+	}
+}
+
+func TestOpenContainerWithTooFewMembers(t *testing.T) {
+	c := newCluster(t, "abc", 1)
+	info := c.log[c.write("THREE")]
+	info.State, info.Nodes = dnpb.ContainerState_OPEN, info.Nodes[:2]
+	if c.goodCopies() != 2 || c.copies()[0].Wanted != 3 {
+		t.Error(c.copies())
+	}
+}

@@ -1,0 +1,109 @@
+package safety
+
+import (
+	"fmt"
+	"slices"
+)
+
+// domains has a number for each server. Servers with the same number can fail together.
+type domains []int
+
+// anywhere is the domain of a server that may be in any of the others.
+const anywhere = -1
+
+// newDomains puts servers into one domain if they have a key in common, directly or through other servers.
+func newDomains(servers []Server, keys func(Server) []string) domains {
+	d, first := make(domains, len(servers)), map[string]int{}
+	for i, s := range servers {
+		d[i] = i
+		for _, key := range keys(s) {
+			if other, seen := first[key]; seen {
+				d[:i+1].merge(d[i], d[other])
+			} else {
+				first[key] = i
+			}
+		}
+	}
+	return d
+}
+
+func (d domains) merge(from, to int) {
+	for i := range d {
+		if d[i] == from {
+			d[i] = to
+		}
+	}
+}
+
+// diskKeys names the file systems of a server. om does not know which disk of a datanode has a container, so all its
+// disks count as one.
+func diskKeys(s Server) (keys []string) {
+	for _, d := range s.Disks {
+		keys = append(keys, fileSystemKeys(s, d)...)
+	}
+	return keys
+}
+
+func fileSystemKeys(s Server, d Disk) []string {
+	if d.Device == 0 {
+		return nil
+	}
+	if s.BootID == "" {
+		return []string{fmt.Sprintf("%d on %s", d.Device, s.Machine)}
+	}
+	return []string{fmt.Sprintf("%d on %s", d.Device, s.BootID)}
+}
+
+func machineKeys(s Server) (keys []string) {
+	if s.BootID != "" {
+		keys = append(keys, "kernel "+s.BootID)
+	}
+	if s.Machine != "" {
+		keys = append(keys, "machine "+s.Machine)
+	}
+	return keys
+}
+
+// newRacks returns the racks of servers. A server without one is in the rack of its machine, if that is known.
+func newRacks(servers []Server) domains {
+	racks := newDomains(servers, func(s Server) []string {
+		if s.Rack == "" {
+			return machineKeys(s)
+		}
+		return append(machineKeys(s), "rack "+s.Rack)
+	})
+	named := map[int]bool{}
+	for i, s := range servers {
+		named[racks[i]] = named[racks[i]] || s.Rack != ""
+	}
+	for i, rack := range racks {
+		if !named[rack] {
+			racks[i] = anywhere
+		}
+	}
+	return racks
+}
+
+// mayFail returns how many domains may fail, whichever they are, so that need of the holders remain. The worst case is
+// that the fullest domains fail first, and that the first one also has the holders that may be anywhere.
+func (d domains) mayFail(holders []int, need int) (n uint32) {
+	spare := len(holders) - need
+	seen, sizes := make([]int, 0, 32), make([]int, 0, 32)
+	for _, server := range holders {
+		switch i := slices.Index(seen, d[server]); {
+		case d[server] == anywhere:
+			spare--
+		case i < 0:
+			seen, sizes = append(seen, d[server]), append(sizes, 1)
+		default:
+			sizes[i]++
+		}
+	}
+	slices.Sort(sizes)
+	for _, size := range slices.Backward(sizes) {
+		if spare -= size; spare >= 0 {
+			n++
+		}
+	}
+	return n
+}

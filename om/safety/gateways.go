@@ -1,0 +1,90 @@
+package safety
+
+import (
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// announcementWait is the time within which a gateway that works announces itself. It does so every two seconds.
+	announcementWait = 2500 * time.Millisecond
+	gatewaysKept     = time.Hour // a gateway that has stopped can be named for this long
+	maxGateways      = 10_000
+)
+
+// Gateways holds the gateways that have announced themselves to a leader. The zero value is ready.
+type Gateways struct {
+	mu   sync.Mutex
+	byID map[string]announcement
+}
+
+type announcement struct {
+	*ompb.AnnounceGateway
+	at time.Time
+}
+
+// Announce notes that a gateway takes requests now.
+func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.byID == nil {
+		g.byID = map[string]announcement{}
+	}
+	id := "gateway " + a.Name + " " + a.BootId
+	if _, known := g.byID[id]; !known {
+		maps.DeleteFunc(g.byID, func(_ string, old announcement) bool { return time.Since(old.at) > gatewaysKept })
+		if len(g.byID) >= maxGateways {
+			return
+		}
+	}
+	g.byID[id] = announcement{a, time.Now()}
+}
+
+// Await returns all gateways. Those are good that announce themselves during the call. listening is the time since
+// which announcements have been taken.
+func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
+	ctx, cancel := context.WithTimeout(ctx, announcementWait)
+	defer cancel()
+	for asked := time.Now(); ; {
+		servers, expected := g.since(asked)
+		complete := !expected && time.Since(listening) > announcementWait
+		if complete || !ticks.Sleep(ctx, 50*time.Millisecond) {
+			return servers
+		}
+	}
+}
+
+// since returns the gateways, and whether one that was running shortly before a time has been silent since.
+func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
+		a := g.byID[id]
+		host, _, _ := net.SplitHostPort(a.Name) // "" is no name
+		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Name, Names: []string{a.Name, host}, BootID: a.BootId}
+		switch {
+		case a.at.After(asked):
+			s.Condition = Good
+		case asked.Sub(a.at) < 2*announcementWait:
+			s.Condition, expected = Unconfirmed, true
+		}
+		servers = append(servers, s)
+	}
+	return servers, expected
+}
+
+// AddGateways adds gateways, of which one must go on running.
+func (c *Census) AddGateways(gateways []Server) {
+	service := Service{Group{Need: 1}, "No other gateway is running, so S3 requests would fail."}
+	for _, s := range gateways {
+		service.Copies = append(service.Copies, Copy{s.ID, Good})
+	}
+	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
+}

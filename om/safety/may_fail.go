@@ -1,0 +1,114 @@
+package safety
+
+import (
+	"slices"
+
+	"github.com/dustin/go-humanize/english"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// MayFail returns how many disks, machines and racks may fail. Only good copies count. The result is unknown if the
+// unconfirmed copies would change it.
+func (c *Census) MayFail() *ompb.Safety {
+	x, metadata := newIndex(c), []Group{c.Metadata}
+	s := &ompb.Safety{Data: x.tolerance(c.Data, Good), Metadata: x.tolerance(metadata, Good)}
+	s.Store = lower(s.Metadata, s.Data)
+	s.Unknown = !proto.Equal(s.Data, x.tolerance(c.Data, Unconfirmed)) ||
+		!proto.Equal(s.Metadata, x.tolerance(metadata, Unconfirmed))
+	s.ShortMetadata = len(x.holders(c.Metadata, Good)) < c.Metadata.Wanted
+	for _, g := range c.Data {
+		switch {
+		case len(x.holders(g, Good)) >= g.Wanted:
+		case len(x.holders(g, Damaged)) < g.Need:
+			s.UnreadableContainers++
+		case len(x.holders(g, Unconfirmed)) < g.Wanted:
+			s.ShortContainers++
+		default:
+			s.UnconfirmedContainers++
+		}
+	}
+	s.Silent = x.silent()
+	s.Summary = x.summary(s)
+	return s
+}
+
+// tolerance returns what all groups survive with their copies in at least a condition, nil without groups.
+func (x *index) tolerance(groups []Group, least Condition) (t *ompb.Tolerance) {
+	for _, g := range groups {
+		holders := x.holders(g, least)
+		t = lower(&ompb.Tolerance{Disks: x.disks.mayFail(holders, g.Need),
+			Machines: x.machines.mayFail(holders, g.Need), Racks: x.racks.mayFail(holders, g.Need)}, t)
+	}
+	return t
+}
+
+// lower returns the lower of each number. b may be nil.
+func lower(a, b *ompb.Tolerance) *ompb.Tolerance {
+	if b == nil {
+		return a
+	}
+	return &ompb.Tolerance{Disks: min(a.Disks, b.Disks), Machines: min(a.Machines, b.Machines),
+		Racks: min(a.Racks, b.Racks)}
+}
+
+// silent returns the titles of the servers that may or may not work.
+func (x *index) silent() (titles []string) {
+	for _, s := range x.Servers {
+		if s.Condition == Unconfirmed {
+			titles = append(titles, s.Title)
+		}
+	}
+	return titles
+}
+
+// Unknown returns the result for a store of which no census can be taken.
+func Unknown() *ompb.Safety {
+	return &ompb.Safety{Unknown: true, Summary: "It is unknown at the moment how many disks may fail."}
+}
+
+func (x *index) summary(s *ompb.Safety) string {
+	switch {
+	case s.UnreadableContainers > 0:
+		return "No disk may fail: some data cannot be read already."
+	case s.Unknown:
+		return Unknown().Summary
+	case s.Data != nil && s.Data.Disks == 0:
+		return "No disk may fail: " + x.weakness("some objects have", x.Data) + "."
+	}
+	summary := "Any " + describe(s.Store) + " may fail."
+	if s.Store.Disks == 0 {
+		summary = "No disk may fail: " + x.weakness("the metadata has", []Group{x.Metadata}) + "."
+	}
+	if s.Data != nil && !proto.Equal(s.Data, s.Store) {
+		summary += " The data alone would survive the loss of any " + describe(s.Data) + "."
+	}
+	return summary
+}
+
+// weakness says why the failure of one disk can destroy one of the groups.
+func (x *index) weakness(subject string, groups []Group) string {
+	withoutSpare := func(g Group) bool { return len(x.holders(g, Good)) <= g.Need }
+	switch i := slices.IndexFunc(groups, withoutSpare); {
+	case i < 0:
+		return subject + " several copies on one disk"
+	case len(x.holders(groups[i], Good)) < groups[i].Need:
+		return subject + " too few copies that are known to be good"
+	case groups[i].Need == 1:
+		return subject + " only one copy"
+	}
+	return subject + " no redundancy left"
+}
+
+// describe returns a text such as "2 disks or 1 machine".
+func describe(t *ompb.Tolerance) string {
+	parts := []string{english.Plural(int(t.Disks), "disk", "")}
+	if t.Machines > 0 {
+		parts = append(parts, english.Plural(int(t.Machines), "machine", ""))
+	}
+	if t.Racks > 0 {
+		parts = append(parts, english.Plural(int(t.Racks), "rack", ""))
+	}
+	return english.WordSeries(parts, "or")
+}

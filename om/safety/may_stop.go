@@ -1,0 +1,75 @@
+package safety
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// MayStop answers whether the store would keep all data and go on working if the named servers, disks and machines
+// stopped together and never returned. It returns InvalidArgument for a name that stands for nothing.
+func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
+	x := newIndex(c)
+	stopped, err := x.resolve(names)
+	if err != nil {
+		return nil, err
+	}
+	answer := &ompb.StopAnswer{Reasons: x.objections(stopped)}
+	answer.Ok = len(answer.Reasons) == 0
+	if silent := x.silent(); !answer.Ok && len(silent) > 0 {
+		answer.Reasons = append(answer.Reasons,
+			"These have not answered, and do not count: "+strings.Join(silent, ", ")+".")
+	}
+	for i, s := range c.Servers {
+		onSameMachine := func(other int) bool { return x.machines[other] == x.machines[i] }
+		if slices.Contains(stopped, i) {
+			answer.Servers = append(answer.Servers, s.Title)
+		} else if s.Condition == Good && slices.ContainsFunc(stopped, onSameMachine) {
+			answer.Neighbours = append(answer.Neighbours, s.Title)
+		}
+	}
+	return answer, nil
+}
+
+// objections returns what would be lost or would fail without some servers.
+func (x *index) objections(stopped []int) (reasons []string) {
+	// om cannot know what a datanode has that does not answer. It may be the last copy of what the others lack.
+	blind := slices.ContainsFunc(stopped, func(i int) bool {
+		return x.Servers[i].Kind == Datanode && x.Servers[i].Condition != Good
+	})
+	containers := 0
+	for _, g := range x.Data {
+		if x.dependsOn(g, stopped) || (blind && len(x.holders(g, Good)) < g.Need) {
+			containers++
+		}
+	}
+	if containers > 0 {
+		reasons = append(reasons, fmt.Sprintf("Objects in %s would have too few confirmed copies or shards to be read.",
+			english.Plural(containers, "container", "")))
+	}
+	if x.dependsOn(x.Metadata, stopped) {
+		reasons = append(reasons, fmt.Sprintf("The metadata needs %s, and would have %d.",
+			english.Plural(x.Metadata.Need, "current copy", "current copies"), x.remaining(x.Metadata, stopped)))
+	}
+	for _, service := range x.Services {
+		if x.dependsOn(service.Group, stopped) {
+			reasons = append(reasons, service.Outage)
+		}
+	}
+	return reasons
+}
+
+// dependsOn reports whether one of the servers has a copy, however bad, and the others have too few good ones.
+func (x *index) dependsOn(g Group, servers []int) bool {
+	return x.remaining(g, servers) < g.Need &&
+		slices.ContainsFunc(x.holders(g, Gone), func(i int) bool { return slices.Contains(servers, i) })
+}
+
+// remaining returns the number of good copies that are not on these servers.
+func (x *index) remaining(g Group, stopped []int) int {
+	return len(slices.DeleteFunc(x.holders(g, Good), func(i int) bool { return slices.Contains(stopped, i) }))
+}

@@ -1,0 +1,79 @@
+// What the names of "ozone admin ok-to-stop" stand for. A name with several meanings stands for all of them.
+
+package safety
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// resolve returns the servers that would stop or lose a disk.
+func (x *index) resolve(names []string) (servers []int, err error) {
+	if len(names) == 0 {
+		return nil, ozerr.New(ozerr.InvalidArgument, "name a server, a disk or a machine")
+	}
+	for _, name := range names {
+		found := append(x.named(name), x.onDisk(name)...)
+		if len(found) == 0 {
+			return nil, ozerr.New(ozerr.InvalidArgument, `no server, disk or machine of this store is known as %q; `+
+				`"ozone admin ok-to-stop --help" explains the names`, name)
+		}
+		servers = append(servers, found...)
+	}
+	return servers, nil
+}
+
+func (x *index) where(matches func(Server) bool) (servers []int) {
+	for i, s := range x.Servers {
+		if matches(s) {
+			servers = append(servers, i)
+		}
+	}
+	return servers
+}
+
+// named returns the servers with a name, and those on the machine with that name.
+//
+// Not every server is told the name of its machine. So the name holds for all servers on the same kernel, unless
+// they have different names for it, as in Docker, where these are the names of containers.
+func (x *index) named(name string) []int {
+	isName := func(other string) bool { return other != "" && strings.EqualFold(other, name) }
+	agree, differ := map[string]bool{}, map[string]bool{"": true} // by boot id
+	for _, s := range x.Servers {
+		if isName(s.Machine) {
+			agree[s.BootID] = true
+		} else if s.Machine != "" && s.Condition != Gone {
+			differ[s.BootID] = true
+		}
+	}
+	return x.where(func(s Server) bool {
+		return slices.ContainsFunc(s.Names, isName) || isName(s.Machine) || (agree[s.BootID] && !differ[s.BootID])
+	})
+}
+
+// onDisk returns the servers with a directory in the folder "/path" or "NAME:/path", or on the same file system.
+func (x *index) onDisk(name string) (servers []int) {
+	candidates, folder := x.where(func(Server) bool { return true }), name
+	if !path.IsAbs(name) {
+		owner, rest, isDisk := strings.Cut(name, ":/")
+		if !isDisk {
+			return nil
+		}
+		candidates, folder = x.named(owner), "/"+rest
+	}
+	prefix := strings.TrimSuffix(path.Clean(folder), "/") + "/"
+	var fileSystems []string
+	for _, i := range candidates {
+		for _, d := range x.Servers[i].Disks {
+			if strings.HasPrefix(path.Clean(d.Path)+"/", prefix) {
+				servers, fileSystems = append(servers, i), append(fileSystems, fileSystemKeys(x.Servers[i], d)...)
+			}
+		}
+	}
+	return append(servers, x.where(func(s Server) bool {
+		return slices.ContainsFunc(diskKeys(s), func(key string) bool { return slices.Contains(fileSystems, key) })
+	})...)
+}

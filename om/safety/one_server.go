@@ -1,0 +1,65 @@
+package safety
+
+import "slices"
+
+// DiskSet describes a store on several disks of one machine, which keeps its metadata in a journal on some of them.
+type DiskSet struct {
+	Members       []MemberDisk
+	JournalCopies int // how many there should be
+}
+
+// MemberDisk is a disk of such a store.
+type MemberDisk struct {
+	ID, Path  string
+	Datanodes []string
+	Works     bool
+	Votes     bool // on the labels of the disks
+	Journal   bool // it has all of the journal
+}
+
+// UseDisks changes the census of a single om and its datanodes into that of a store on several disks. A disk is as good
+// as its datanode, which has just looked at it.
+func (c *Census) UseDisks(set DiskSet) {
+	server := Service{c.Metadata, "This store has only one server."}
+	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
+	c.Metadata = Group{Need: 1, Wanted: set.JournalCopies}
+	for i, s := range c.Servers {
+		if s.Kind == OM {
+			c.Servers[i].Disks = nil // its tables are built again from the journal
+		}
+	}
+	for _, d := range set.Members {
+		own := Copy{Server: c.addDisk(d), Condition: Good}
+		if d.Votes {
+			voters.Copies = append(voters.Copies, own)
+		}
+		if !d.Journal {
+			own.Condition = Gone // but if no copy is left, any disk may be needed for the rescue
+		}
+		c.Metadata.Copies = append(c.Metadata.Copies, own)
+	}
+	voters.Need = (len(voters.Copies) + 1) / 2
+	c.Services = append(c.Services, server, voters)
+}
+
+// addDisk describes the datanodes of a disk as that disk, and returns the id of one of them.
+func (c *Census) addDisk(d MemberDisk) (id string) {
+	isOwn := func(s Server) bool { return s.ID == d.ID || slices.Contains(d.Datanodes, s.ID) }
+	if !slices.ContainsFunc(c.Servers, isOwn) { // its datanode has not started yet, or om has forgotten it
+		c.Servers = append(c.Servers, Server{ID: d.ID, Kind: Datanode, Condition: Unconfirmed})
+	}
+	for i := range c.Servers {
+		s := &c.Servers[i]
+		if !isOwn(*s) {
+			continue
+		}
+		id, s.Title = s.ID, "disk "+d.Path
+		s.Names, s.Disks = append(s.Names, d.ID), append(s.Disks, Disk{Path: d.Path})
+		if !d.Works && s.Condition == Good {
+			s.Condition = Damaged // it is read-only or slow
+		} else if !d.Works {
+			s.Condition = Gone
+		}
+	}
+	return id
+}

@@ -1,0 +1,145 @@
+package safety
+
+import (
+	"errors"
+	"fmt"
+	"math/bits"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// threeMachines has dn0 to dn5 with the shards of a container, and om0 to om2. Server i is on machine i%3.
+func threeMachines() *Census {
+	c := &Census{Data: []Group{{Need: 4, Wanted: 6}}, Metadata: Group{Need: 2, Wanted: 3}}
+	for i := range 9 {
+		s := Server{Condition: Good, BootID: fmt.Sprint("boot", i%3), Disks: []Disk{{fmt.Sprintf("/disk%d/data", i/3), uint64(1 + i/3)}}}
+		group := &c.Metadata
+		if s.ID, s.Kind = fmt.Sprint("om", i%3), OM; i < 6 {
+			s.ID, s.Kind, s.Machine, group = fmt.Sprint("dn", i), Datanode, fmt.Sprint("host", i%3), &c.Data[0]
+		}
+		s.Title, s.Names = s.ID, []string{s.ID}
+		c.Servers, group.Copies = append(c.Servers, s), append(group.Copies, Copy{s.ID, Good})
+	}
+	return c
+}
+
+func TestSummaries(t *testing.T) {
+	for want, change := range map[string]func(*Census){
+		"Any 1 disk or 1 machine may fail. The data alone would survive the loss of any 2 disks or 1 machine.": func(*Census) {},
+		"Any 1 disk, 1 machine or 1 rack may fail.": func(c *Census) {
+			c.Data, c.Servers[0].Rack, c.Servers[1].Rack, c.Servers[2].Rack = nil, "a", "b", "c"
+		},
+		"Any 1 disk or 1 machine may fail.": func(c *Census) { // the third machine may be in either rack
+			c.Data, c.Servers[0].Rack, c.Servers[1].Rack = nil, "a", "b"
+		},
+		"Any 1 disk may fail.": func(c *Census) { c.Data[0].Copies[0].Condition = Damaged },
+		Unknown().Summary:      func(c *Census) { c.Servers[0].Condition = Unconfirmed },
+		"No disk may fail: the metadata has no redundancy left.": func(c *Census) { c.Data, c.Servers[6].Condition = nil, Gone },
+		"No disk may fail: some data cannot be read already.":    func(c *Census) { c.Data[0].Copies = c.Data[0].Copies[:3] },
+		"No disk may fail: some objects have only one copy.": func(c *Census) {
+			c.Data = append(c.Data, Group{GoodCopies([]string{"dn0"}), 1, 1})
+		},
+		"No disk may fail: some objects have several copies on one disk.": func(c *Census) {
+			c.Data, c.Servers[3].Disks = []Group{{GoodCopies([]string{"dn0", "dn3"}), 1, 2}}, c.Servers[0].Disks
+		},
+	} {
+		c := threeMachines()
+		if change(c); c.MayFail().Summary != want {
+			t.Errorf("%q, want %q", c.MayFail().Summary, want)
+		}
+	}
+}
+
+// The number of machines is compared with the smallest of all sets of machines whose loss is fatal.
+func TestToleranceIsExact(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		c, good := &Census{Metadata: Group{Need: 1 + rng.IntN(4)}}, [6]int{}
+		for i := range 1 + rng.IntN(10) {
+			machine, condition := rng.IntN(len(good)), min(Good, Condition(rng.IntN(12)))
+			c.Servers = append(c.Servers, Server{ID: fmt.Sprint(i), Machine: fmt.Sprint(machine), Condition: condition})
+			if c.Metadata.Copies = append(c.Metadata.Copies, Copy{fmt.Sprint(i), Good}); condition == Good {
+				good[machine]++
+			}
+		}
+		fatal := len(good)
+		for lost := range uint(1 << len(good)) {
+			left := 0
+			for machine, n := range good {
+				left += n * int(^lost>>machine&1)
+			}
+			if left < c.Metadata.Need {
+				fatal = min(fatal, bits.OnesCount(lost))
+			}
+		}
+		if got := int(c.MayFail().Store.Machines); got != max(fatal-1, 0) {
+			t.Fatalf("%d machines may fail, but the smallest fatal loss is %d: %+v", got, fatal, c)
+		}
+	}
+}
+
+// wantAnswers takes the expected result and servers, by the names in the question.
+func wantAnswers(t *testing.T, c *Census, answers map[string]string) {
+	t.Helper()
+	for names, want := range answers {
+		a, err := c.MayStop(strings.Fields(names))
+		got := fmt.Sprint(a.GetOk(), a.GetServers())
+		if errors.Is(err, ozerr.InvalidArgument) {
+			got = "unknown"
+		}
+		if got != want {
+			t.Errorf("%q: %s, want %s; %v", names, got, want, a.GetReasons())
+		}
+	}
+}
+
+func TestMayStop(t *testing.T) {
+	c := threeMachines()
+	wantAnswers(t, c, map[string]string{
+		"dn0 dn1 om2": "true [dn0 dn1 om2]", "dn0 dn1 dn2": "false [dn0 dn1 dn2]", "om0 om1": "false [om0 om1]",
+		"HOST0": "true [dn0 dn3 om0]", "host0 dn1": "false [dn0 dn1 dn3 om0]",
+		"host1:/disk1/": "true [dn4]", "host1:/disk2": "true [om1]", "/disk0": "false [dn0 dn1 dn2]",
+		"": "unknown", "dn0 dn9": "unknown", "/disk": "unknown", ":/disk0": "unknown",
+	})
+	c.Servers[6].Disks[0].Device = 1
+	wantAnswers(t, c, map[string]string{"dn0:/disk0": "true [dn0 om0]"})
+	c.Servers[3].Machine = "another container"
+	wantAnswers(t, c, map[string]string{"host0": "true [dn0]"})
+	c.Servers[0].Condition, c.Servers[6].Condition = Unconfirmed, Gone
+	wantAnswers(t, c, map[string]string{"dn0 dn1 om0": "true [dn0 dn1 om0]", "dn1 dn2": "false [dn1 dn2]", "om1": "false [om1]"})
+	c.Data = append(c.Data, Group{[]Copy{{"dn5", Damaged}}, 1, 1})
+	wantAnswers(t, c, map[string]string{"dn5": "false [dn5]", "dn0": "false [dn0]", "dn1": "true [dn1]"})
+}
+
+func TestSeveralDisks(t *testing.T) {
+	c, set := threeMachines(), DiskSet{JournalCopies: 3}
+	c.Data, c.Metadata = nil, Group{GoodCopies([]string{"om0"}), 1, 1}
+	for i := range 6 {
+		set.Members = append(set.Members, MemberDisk{ID: fmt.Sprint("id", i), Path: fmt.Sprint("/", i),
+			Datanodes: []string{fmt.Sprint("dn", i)}, Works: i > 0, Votes: true, Journal: i < 3})
+	}
+	c.UseDisks(set)
+	if s := c.MayFail(); s.Store.Disks != 1 || !s.ShortMetadata || s.Unknown {
+		t.Error(s)
+	}
+	wantAnswers(t, c, map[string]string{"/1 id3": "true [disk /1 disk /3]", "/1 /2": "false [disk /1 disk /2]",
+		"/3 /4 /5": "false [disk /3 disk /4 disk /5]", "om0": "false [om0]"})
+}
+
+func TestGatewayThatHasJustStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g Gateways
+		g.Announce(&ompb.AnnounceGateway{Name: "stopped:1"})
+		time.AfterFunc(2*time.Second, func() { g.Announce(&ompb.AnnounceGateway{Name: "running:1", BootId: "boot0"}) })
+		c := threeMachines()
+		c.AddGateways(g.Await(t.Context(), time.Now()))
+		wantAnswers(t, c, map[string]string{"stopped": "true [gateway stopped:1]", "running:1": "false [gateway running:1]",
+			"host0": "false [dn0 dn3 om0 gateway running:1]"})
+	})
+}

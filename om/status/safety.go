@@ -1,0 +1,62 @@
+package status
+
+import "github.com/mini-ozone/mini-ozone/proto/ompb"
+
+// unreadableContainers does not wait until datanodes are dead, as the lists of lost objects and containers do.
+func unreadableContainers(f *Facts) *ompb.Problem {
+	n := f.Safety.GetUnreadableContainers()
+	if n == 0 || len(f.Missing) > 0 || lostContainers(f) != nil {
+		return nil
+	}
+	return ofContainers("containers-unreachable", ompb.Problem_ERROR, n, "container", "out of reach",
+		"Some objects cannot be read, because too few of their copies or shards are available.", f.bringBack())
+}
+
+func underReplicated(f *Facts) *ompb.Problem {
+	n := f.Safety.GetShortContainers()
+	if n == 0 {
+		return nil
+	}
+	lack := "with too few copies"
+	if f.Encoding.GetDegraded().GetContainers() > 0 {
+		lack += " or shards"
+	}
+	return ofContainers("under-replicated", ompb.Problem_WARNING, n, "container", lack,
+		"The objects in them survive the loss of fewer disks than they should.",
+		f.choose(
+			"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes.",
+			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one."))
+}
+
+const askBeforeStopping = `Wait, and ask "ozone admin ok-to-stop" before you take anything away. `
+
+// unconfirmedCopies keeps the status from calling a store fine while it is not known that all copies exist.
+func unconfirmedCopies(f *Facts) *ompb.Problem {
+	if !f.Safety.GetUnknown() && f.Safety.GetUnconfirmedContainers() == 0 {
+		return nil
+	}
+	meaning := "A write has failed, damage was reported, or om has not compared the copies yet."
+	action := "Missing copies are made without a command."
+	if len(f.Safety.Silent) > 0 {
+		meaning = "These have not answered om just now, or cannot use a disk, so their copies do not count."
+		action = f.choose("If it lasts, check their disks, and that om can reach their data ports.",
+			"If it lasts, check these disks.")
+	}
+	return problem("copies-in-doubt", ompb.Problem_WARNING, "The store may have too few copies", meaning,
+		askBeforeStopping+action, f.Safety.Silent)
+}
+
+// laggingOMs reports oms that answer, but could not stand in for another one.
+func laggingOMs(f *Facts) *ompb.Problem {
+	if !f.Safety.GetShortMetadata() {
+		return nil
+	}
+	for _, cause := range []check{unreachableOMs, foreignOMs, forgottenOMs, differingOMs} {
+		if cause(f) != nil {
+			return nil
+		}
+	}
+	return problem("oms-behind", ompb.Problem_WARNING, "An om has not caught up",
+		"It has no vote yet, or does not follow the leader closely, so fewer oms may fail.",
+		askBeforeStopping+`If it lasts, see "ozone admin om roles" and the logs of the oms.`, nil)
+}
