@@ -21,6 +21,7 @@ type believer struct {
 	ledger  *ledger
 	written int
 	weak    []string // servers that may lack data, and are therefore the last to be destroyed
+	holders []string // datanodes that get the next copies, and are the first to be weakened or destroyed
 }
 
 // machineOf puts each om on the machine of a datanode, and the two other datanodes together on a fourth machine.
@@ -48,8 +49,8 @@ func TestAnswersHold(t *testing.T) {
 		b, destroyed := newBeliever(t, seed), 0
 		for _, i := range b.rng.Perm(len(weaknesses)) {
 			b.awaitFullSafety()
-			b.weak = nil
 			b.write()
+			b.weak, b.holders = nil, b.holdersOfNewCopies()
 			b.note("%s", weaknesses[i].name)
 			weaknesses[i].cause(b)
 			b.hold([]time.Duration{time.Millisecond, 3 * time.Second, 40 * time.Second}[b.rng.IntN(3)])
@@ -89,11 +90,11 @@ var weaknesses = []struct {
 		b.start(b.weak...)
 	}},
 	{"a datanode and an om are killed", func(b *believer) {
-		b.weak = []string{b.any(datanodes), b.any(oms)}
+		b.weak = []string{b.any(b.holders), b.any(oms)}
 		b.kill(b.weak...)
 	}},
 	{"a datanode returns with an older disk, and an om with an empty one", func(b *believer) {
-		b.weak = []string{b.any(datanodes), b.any(oms)}
+		b.weak = []string{b.any(b.holders), b.any(oms)}
 		older := b.disks[b.weak[0]].afterPowerLoss(b.rng.Uint64())
 		b.write()
 		b.wipe(b.weak...)
@@ -103,7 +104,7 @@ var weaknesses = []struct {
 }
 
 func (b *believer) missWrites() {
-	b.weak = b.some(datanodes, 1)
+	b.weak = []string{b.any(b.holders)}
 	for _, gateway := range gateways {
 		b.net.Reject(gateway, b.weak[0])
 	}
@@ -120,6 +121,21 @@ func (b *believer) write() {
 			b.ledger.establish(path, summary(body))
 		}
 	}
+}
+
+// holdersOfNewCopies returns the datanodes of the newest container with three members.
+func (b *believer) holdersOfNewCopies() (hosts []string) {
+	containers, _, err := b.admin.ListContainers(b.ctx(), 0, 1000)
+	b.must(err)
+	containers = slices.DeleteFunc(containers, func(c client.ContainerInfo) bool { return len(c.Nodes) != 3 })
+	nodes, err := b.admin.ListNodes(b.ctx())
+	b.must(err)
+	for _, n := range nodes {
+		if slices.Contains(containers[len(containers)-1].Nodes, n.ID) {
+			hosts = append(hosts, n.Host)
+		}
+	}
+	return hosts
 }
 
 func (b *believer) status() (status client.ClusterStatus) {
@@ -141,10 +157,11 @@ func (b *believer) awaitFullSafety() {
 	})
 }
 
-// strongestFirst returns the servers in a random order, but the weak ones last.
+// strongestFirst returns the servers in a random order, but the holders first and the weak ones last.
 func (b *believer) strongestFirst(names []string) []string {
 	strong := without(b.some(names, len(names)), b.weak...)
-	return append(strong, without(names, strong...)...)
+	others := without(strong, b.holders...)
+	return slices.Concat(without(strong, others...), others, without(names, strong...))
 }
 
 func (b *believer) disksThatMayFail() []string {
