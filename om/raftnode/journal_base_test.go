@@ -91,3 +91,30 @@ func TestPreviousBaseReplacesADamagedOne(t *testing.T) {
 		t.Error("a volume is missing")
 	}
 }
+
+// A store on one disk is killed, and is started again with several disks.
+func TestMoveToJournalTakesTheWholeLog(t *testing.T) {
+	c, killed := oneConfig(t, t.TempDir()), t.TempDir()
+	closeNode(t, openOne(t, c))
+	copyDir(t, c.Dir, killed)
+	n := openOne(t, c)
+	mustPropose(t, n, createVolume("first"))
+	mustPropose(t, n, createVolume("last"))
+	if err := os.RemoveAll(filepath.Join(killed, "log")); err != nil {
+		t.Fatal(err)
+	}
+	copyDir(t, filepath.Join(c.Dir, "log"), filepath.Join(killed, "log"))
+	closeNode(t, n)
+
+	c = oneConfig(t, t.TempDir())
+	j := &memoryJournal{}
+	if err := MoveToJournal(t.Context(), killed, j); err != nil {
+		t.Fatal(err)
+	}
+	c.Journal, j.last = j, j.base
+	n = openOne(t, c)
+	defer closeNode(t, n)
+	if !hasVolume(t, n, "first") || !hasVolume(t, n, "last") {
+		t.Error("an acknowledged change is missing")
+	}
+}
