@@ -156,7 +156,7 @@ var keys = []Key{
 			"After a restart, it replays only later changes."},
 	{Name: "mini.om.min.free.space", Kind: KindSize, Default: "512MB", Min: "0",
 		Doc: "Free space that om keeps on the disk of its metadata, at most a twentieth of the disk. " +
-			"With less, om refuses requests that add metadata, and deletions cannot be undone. " +
+			"With less, om refuses requests that add metadata, including soft deletes, with 507. " +
 			"On a disk that om shares with a datanode, keep it below hdds.datanode.volume.min.free.space."},
 	{Name: "mini.om.notification.backlog", Kind: KindInt, Default: "1000000", Min: "1", Max: "1000000000",
 		Doc: "Maximum number of events that wait for one target. " +

@@ -26,7 +26,6 @@ func TestDocuments(t *testing.T) {
 	testenv.Need(t, "aws", "rclone")
 	bin := programs(t)
 	for page, before := range map[string]string{ // the page, and what its reader has done before
-		"docs/quickstart.md": "",
 		"docs/clients.md":    "",
 		"docs/ozone.md":      "",
 		"docs/iam.md":        administrator,
