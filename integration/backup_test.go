@@ -97,7 +97,7 @@ func (o operator) refuses(command, why string) {
 	}
 }
 
-// TestFireOnOneMachine follows docs/backup.md in secure mode: six disks are backed up to a folder and lost, and are
+// TestFireOnOneMachine follows docs/restore.md in secure mode: six disks are backed up to a folder and lost, and are
 // restored onto four.
 func TestFireOnOneMachine(t *testing.T) {
 	t.Parallel()

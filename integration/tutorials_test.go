@@ -44,7 +44,8 @@ func TestProductionTutorial(t *testing.T) {
 	r.do("systemctl stop ozone; on_machine 2; unset OZONE_BACKUP_TO OZONE_BACKUP_PASSWORD")
 	r.follow("restore.md")
 	r.run("https://KEY:SECRET@backup.example.com", repository, "127.0.0.1:9100", r.address(),
-		"--at 10:05", "--at before-the-attack")
+		"--at 10:05", "--at before-the-attack",
+		"ozone backup resume", "until ozone backup resume; do sleep 1; done") // as the page says
 }
 
 // TestClusterTutorial gives each of the three machines its own ports, because they share an IP address.
@@ -67,8 +68,8 @@ func TestClusterTutorial(t *testing.T) {
 		set(server+".http-address", "127.0.0.1:0")
 	}
 	r.follow("cluster.md")
-	r.run("</configuration>", settings.String()+"</configuration>", "node$N", "127.0.0.1", "node1:9878", "${gateway[1]}",
-		"node1:9862", r.address(), "node2:9862", r.address(), "node3:9862", r.address())
+	r.run("</configuration>", settings.String()+"</configuration>", "node$N", "127.0.0.1",
+		"node1:9878", "${gateway[1]}", "node1:9862", r.address(), "node2:9862", r.address(), "node3:9862", r.address())
 }
 
 // A tutorialReader copies the commands of pages into one shell, on the machines of testdata/machines.sh.

@@ -48,5 +48,6 @@ func (s *Server) checkAbandoned() error {
 	}
 	return ozerr.New(ozerr.Unavailable,
 		"cluster %v is new, but the datanodes belong to another one: if its metadata was lost, "+
-			"restore it (docs/backup.md); otherwise correct the settings of om or of the datanodes", s.node.Identity())
+			"restore it (docs/metadata-recovery.md); otherwise correct the settings of om or of the datanodes",
+		s.node.Identity())
 }

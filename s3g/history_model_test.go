@@ -20,7 +20,7 @@ import (
 
 var historySeed = flag.Uint64("history.seed", 1, "of TestHistoryAgainstAModel")
 
-// The model below follows docs/undo.md. It knows nothing of om's tables: a bucket is a map, and a snapshot a copy of it.
+// The model follows docs/history.md. It knows nothing of om's tables: a bucket is a map, and a snapshot a copy of it.
 
 // modelObject is what a key has. stay identifies the time for which it is there, and write the PUT that it comes from.
 type modelObject struct {

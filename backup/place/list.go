@@ -14,7 +14,7 @@ var ErrHidden = errors.New("it may hide files of the backup")
 
 func hiddenBy(address string) error {
 	return fmt.Errorf("the object or delete marker %s has the name of a folder, so %w: remove all versions of that "+
-		`one name (see "Against ransomware" in docs/backup.md)`, address, ErrHidden)
+		`one name (see "MinIO as a backup repository" in docs/limits.md)`, address, ErrHidden)
 }
 
 // UnlessHidden returns err, unless that is ErrHidden. It is for callers that can do with the files that are listed.

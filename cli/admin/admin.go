@@ -9,8 +9,8 @@ import (
 
 // NewCommand returns "ozone admin".
 func NewCommand(s *cli.Session) *cobra.Command {
-	return cli.NewGroup("admin", "Manage datanodes, containers and oms",
-		`Manage datanodes, containers and oms.
+	return cli.NewGroup("admin", "Manage datanodes, containers and metadata servers",
+		`Manage datanodes, containers and metadata servers.
 
   ozone admin status
   ozone admin check

@@ -28,9 +28,9 @@ func newBalancerStartCommand(s *cli.Session) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "start", Short: "Start the container balancer",
-		Long: `Start the container balancer. It moves closed containers from fuller to emptier
-datanodes. It ends when all datanodes are near the average, when no container can be moved,
-or when another om becomes leader.
+		Long: `Start the container balancer. It moves closed containers from fuller to emptier datanodes. It
+ends when all datanodes are near the average, when no container can be moved, or when another
+metadata server becomes leader.
 
   ozone admin containerbalancer start --threshold 5`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -41,7 +41,7 @@ func newDatanodeListCommand(s *cli.Session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List datanodes",
-		Long: `List the datanodes that om knows, with their state.
+		Long: `List the datanodes that the metadata server knows, with their state.
 
   ozone admin datanode list
   ozone admin datanode list --node-state DEAD --json`,

@@ -178,8 +178,8 @@ func enoughRemain(ctx context.Context, all, chosen []client.NodeInfo, c cli.Node
 func newForgetCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use: "forget <datanode>", Short: "Remove a dead datanode without containers from the list",
-		Long: `Remove a datanode that is dead and has no containers from the list of datanodes. om does so
-by itself after mini.om.datanode.forget.after.
+		Long: `Remove a datanode that is dead and has no containers from the list of datanodes. The metadata
+server does so by itself after mini.om.datanode.forget.after.
 
   ozone admin datanode forget dn3`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {

@@ -13,8 +13,8 @@ import (
 )
 
 func newOMAdminCommand(s *cli.Session) *cobra.Command {
-	cmd := cli.NewGroup("om", "Manage the oms and their group",
-		`Manage the oms, which store the metadata of all objects, and their group.
+	cmd := cli.NewGroup("om", "Manage the metadata servers and their group",
+		`Manage the metadata servers (OMs), which know all objects and where they are stored.
 
   ozone admin om roles
   ozone admin om status
@@ -66,9 +66,9 @@ func newTransferCommand(s *cli.Session) *cobra.Command {
 	var anyNode bool
 	cmd := &cobra.Command{
 		Use:   "transfer",
-		Short: "Transfer leadership to another om",
-		Long: `Transfer leadership to another om, without -n to the one with the newest log. Requests do
-not fail, because clients follow the leader.
+		Short: "Transfer leadership to another metadata server",
+		Long: `Transfer leadership to another metadata server, without -n to the one with the newest log.
+Requests do not fail, because clients follow the leader.
 
   ozone admin om transfer -n om2
   ozone admin om transfer -r`,
@@ -95,10 +95,10 @@ func newOMDecommissionCommand(s *cli.Session) *cobra.Command {
 	var node, host string
 	cmd := &cobra.Command{
 		Use:   "decommission -nodeid <id>",
-		Short: "Remove an om from the group permanently",
-		Long: `Remove an om from the group permanently: it no longer votes and no longer receives the log.
-Stop it afterwards, and remove it from ozone.om.nodes.SERVICE on every machine. To let it
-join again, empty its directory.
+		Short: "Remove a metadata server from the group permanently",
+		Long: `Remove a metadata server from the group permanently: it no longer votes and no longer receives
+the log. Stop it afterwards, and remove it from ozone.om.nodes.SERVICE on every machine. To let
+it join again, empty its directory.
 
   ozone admin om decommission -nodeid om3`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {

@@ -19,13 +19,13 @@ func newOMAdoptCommand(s *cli.Session) *cobra.Command {
 	op := &ompb.AdoptDatanodes{}
 	cmd := &cobra.Command{
 		Use:   "adopt",
-		Short: "Make the datanodes follow an om that was recovered or restored",
-		Long: `Make the datanodes follow an om that was recovered or restored. Until then, that om serves no
-clients, and the datanodes do not obey it. So metadata that is started by mistake, such as the
-copy from a test of a backup, does no harm.
+		Short: "Make the datanodes follow a metadata server that was recovered or restored",
+		Long: `Make the datanodes follow a metadata server that was recovered or restored. Until then, that
+server serves no clients, and the datanodes do not obey it. So metadata that is started by
+mistake, such as the copy from a test of a backup, does no harm.
 
 The command applies to the datanodes that are running. Repeat it when others are back. From then
-on, they no longer obey oms with the metadata from before the recovery.
+on, they no longer obey metadata servers with the metadata from before the recovery.
 
   ozone admin om adopt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -19,13 +19,14 @@ func newOMRecoverCommand(s *cli.Session) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover --dir <metadata directory>",
-		Short: "Continue with one om after the majority was lost permanently",
-		Long: `Continue with one om after the majority of the oms was lost permanently. Run the command on the
-machine of the om that survived, while that om is stopped. If there are several survivors, choose
-the one with the newest log entry. Without confirmation, the command only shows this entry.
+		Short: "Continue with one metadata server after the quorum was lost permanently",
+		Long: `Continue with one metadata server after the quorum was lost permanently. Run the command on the
+machine of the metadata server that survived, while that server is stopped. If there are several
+survivors, choose the one with the newest log entry. Without confirmation, the command only
+shows this entry.
 
-Afterwards, start this om and run "ozone admin om adopt", so that the datanodes follow it. The
-other oms join it when they are started with empty directories.
+Afterwards, start this metadata server and run "ozone admin om adopt", so that the datanodes
+follow it. The other metadata servers join it when they are started with empty directories.
 
   ozone admin om recover --dir /data/om`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -26,9 +26,9 @@ func newOMRestoreCommand(s *cli.Session) *cobra.Command {
 the newest undamaged one is used, with its changes. Datanodes keep such backups in om-backup in a
 data directory.
 
-An om that is started with the metadata directory leads alone. Others join it when they are
-started with empty directories. The datanodes follow it after "ozone admin om adopt". They keep
-all their blocks, also those that the backup does not know.
+A metadata server that is started with the metadata directory leads alone. Others join it when
+they are started with empty directories. The datanodes follow it after "ozone admin om adopt".
+They keep all their blocks, also those that the backup does not know.
 
   ozone admin om restore /backups --to /data/om
   ozone admin om restore /data/datanode/om-backup --to /data/om --id om1`,

@@ -14,8 +14,8 @@ func newRolesCommand(s *cli.Session) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "roles", Aliases: []string{"getserviceroles"},
-		Short: "List the oms and their roles",
-		Long: `List the oms and their roles.
+		Short: "List the metadata servers and their roles",
+		Long: `List the metadata servers and their roles.
 
   ozone admin om roles
   ozone admin om roles --json`,

@@ -19,8 +19,9 @@ func newOMStatusCommand(s *cli.Session) *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
 		Use: "status", Aliases: []string{"finalizationstatus"},
-		Short: "Show the oms, their roles and the feature level",
-		Long: `Show the oms, their roles and the feature level, which says whether an upgrade is complete.
+		Short: "Show the metadata servers, their roles and the feature level",
+		Long: `Show the metadata servers, their roles and the feature level, which says whether an upgrade is
+complete.
 
   ozone admin om status
   ozone admin om status --wait     # before the start of a gateway of this version`,
@@ -90,9 +91,10 @@ func newFinalizeCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use: "finalize", Aliases: []string{"finalizeupgrade"},
 		Short: "Complete an upgrade and turn on its new features",
-		Long: `Complete an upgrade: turn on features that older versions of om do not support. All oms must
-be upgraded and running, and no running datanode may be older. Upgrade the gateways first too:
-om does not know their versions. You cannot go back to an older version afterwards.
+		Long: `Complete an upgrade: turn on features that older versions do not support. All metadata servers
+must be upgraded and running, and no running datanode may be older. Upgrade the gateways first
+too: the metadata server does not know their versions. You cannot go back to an older version
+afterwards.
 
   ozone admin om finalize`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {

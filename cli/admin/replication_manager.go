@@ -13,7 +13,7 @@ func newReplicationManagerCommand(s *cli.Session) *cobra.Command {
 	run := func(name, short, said string, start bool) *cobra.Command {
 		return &cobra.Command{
 			Use: name, Short: short,
-			Long: short + `. It runs on the leader of the oms; a new
+			Long: short + `. It runs on the leading metadata server; a new
 leader starts it again.
 
   ozone admin replicationmanager ` + name,

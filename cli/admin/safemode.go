@@ -15,8 +15,8 @@ import (
 
 func newSafemodeCommand(s *cli.Session) *cobra.Command {
 	return cli.NewGroup("safemode", "Show whether the cluster accepts writes",
-		`Show whether the cluster accepts writes: om answers and enough datanodes are healthy. The
-output is Ozone's, where the SCM manages the datanodes.
+		`Show whether the cluster accepts writes: the metadata server answers and enough datanodes are
+healthy. The output is Ozone's, where the SCM manages the datanodes.
 
   ozone admin safemode status
   ozone admin safemode wait -t 60 --min-datanodes 3`,

@@ -25,7 +25,7 @@ func newTopologyCommand(s *cli.Session) *cobra.Command {
 		Use:   "printTopology",
 		Short: "Show the racks of the datanodes",
 		Long: `Show the datanodes with their racks. The settings mini.datanode.rack of a datanode and
-net.topology.table.file.name of om name them.
+net.topology.table.file.name of the metadata server name them.
 
   ozone admin printTopology
   ozone admin printTopology --order`,

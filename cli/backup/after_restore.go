@@ -23,8 +23,9 @@ func newWaitCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait",
 		Short: "Show the progress of a restore until all objects are on the disks",
-		Long: `Show the progress of a restore, and end when the store does not need the backup any more. A trial
-begins to fill its disks, but stays a trial. The restore goes on if this command is interrupted.
+		Long: `Show the progress of a restore, and exit when the store does not need the backup any more. A
+trial begins to fill its disks, but stays a trial. The restore continues if this command is
+interrupted.
 
   ozone backup wait && umount /mnt/usb`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -131,12 +132,13 @@ func newResumeCommand(s *cli.Session) *cobra.Command {
 		Use:   "resume",
 		Short: "Let a restored store take the place of its original",
 		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again, and
-fill its disks. The original must not run any more: the command refuses if the backup has got points
-since the restore, or if its last point is so new that the next one may still come.
+fill its disks. The original must not run any more: the command refuses if the backup has gained
+restore points since the restore, or if its last restore point is so new that the next one may
+still come.
 
-The changes that were waiting for a replica at the time of the backup are sent again. At a replica
-without versions they could replace or delete newer objects, so the command then refuses. Replicas
-count as not checked until you run "ozone replicate resync".
+The changes that were waiting for a replication target at the time of the backup are sent again.
+At a target without versions they could replace or delete newer objects, so the command then
+refuses. Targets count as not checked until you run "ozone replicate resync".
 
   ozone backup resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

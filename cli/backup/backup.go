@@ -23,12 +23,12 @@ import (
 // NewCommand returns "ozone backup".
 func NewCommand(s *cli.Session) *cobra.Command {
 	return cli.NewGroup("backup", "Back up the whole store, and restore it",
-		`A backup has everything: objects, versions, history, users, policies and keys. It is encrypted
-with the password in OZONE_BACKUP_PASSWORD. Its place is a folder, or a bucket of any S3 store:
-https://KEY:SECRET@HOST/BUCKET/PREFIX.
+		`A backup has everything: objects, versions, soft-deleted objects, users, policies and keys. It
+is encrypted with the password in OZONE_BACKUP_PASSWORD. Its repository is a folder, or a bucket
+of any S3 store: https://KEY:SECRET@HOST/BUCKET/PREFIX.
 
-A store that is started with OZONE_BACKUP_TO=PLACE adds a point to its backup every minute.
-"ozone backup run" adds one now.
+A store that is started with OZONE_BACKUP_TO=REPOSITORY adds a restore point to its backup every
+minute. "ozone backup run" adds one now.
 
   ozone backup run --new /mnt/usb/store1
   ozone backup list /mnt/usb/store1
@@ -89,10 +89,10 @@ func remarksOn(p, oldest backup.Point) (remarks string) {
 func newListCommand(s *cli.Session) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "list <place>",
-		Short: "List the points of a backup",
-		Long: `List the points of a backup, one line for each day, with the names that "restore --point" accepts.
-It needs no running store.
+		Use:   "list <repository>",
+		Short: "List the restore points of a backup",
+		Long: `List the restore points of a backup, one line for each day, with the names that
+"restore --point" accepts. It needs no running store.
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -124,7 +124,7 @@ It needs no running store.
 			return cmp.Or(hidden, failed(err))
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "one line for each point")
+	cmd.Flags().BoolVar(&all, "all", false, "one line for each restore point")
 	return cmd
 }
 
@@ -154,9 +154,9 @@ that you have removed the setting on purpose. It deletes nothing.
 
 func newVerifyCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
-		Use:   "verify <place>",
+		Use:   "verify <repository>",
 		Short: "Read a whole backup, and report damage",
-		Long: `Read and decrypt every file that the points of a backup need. It needs no running store.
+		Long: `Read and decrypt every file that the restore points of a backup need. It needs no running store.
 
   ozone backup verify /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {

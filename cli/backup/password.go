@@ -14,10 +14,10 @@ import (
 
 func newPasswordCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
-		Use:   "password <place>",
+		Use:   "password <repository>",
 		Short: "Change the password of a backup",
 		Long: `Change the password of a backup from OZONE_BACKUP_PASSWORD to the first line of standard input.
-All points can then be restored with the new one. Stop the store first, or restart it afterwards.
+The new password then opens all restore points. Stop the store first, or restart it afterwards.
 
 The data are not encrypted again. If an attacker has had the old password, begin a new backup.
 

@@ -29,9 +29,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
 
-const restoreLong = `Prepare a new store from the newest point of a backup. This fetches only the metadata. When you
-start the store, it serves all objects at once, from the backup. The number of disks need not be
-the same as before.
+const restoreLong = `Prepare a new store from the newest restore point of a backup. This fetches only the metadata.
+When you start the store, it serves all objects at once, from the backup. The number of disks
+need not be the same as before.
 
 The restored store is a trial: until "ozone backup resume", it writes no backup, replicates nothing,
 sends no events and applies no lifecycle rules. It fills its disks after "resume" or "wait".
@@ -41,8 +41,9 @@ sends no events and applies no lifecycle rules. It fills its disks after "resume
   ozone backup restore /mnt/usb/store1 /tmp/trial --at "yesterday 18:00"
   ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster
 
-With --bucket, the command instead copies one bucket into a running store, for which it takes the key
-from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. What clients have written since the point stays.
+With --bucket, the command instead copies one bucket into a running store, for which it takes
+the key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. What clients have written since the
+restore point stays.
 
   ozone backup restore /mnt/usb/store1 --bucket photos --endpoint http://localhost:9000`
 
@@ -59,7 +60,7 @@ type restoring struct {
 func newRestoreCommand(s *cli.Session) *cobra.Command {
 	r := &restoring{Session: s}
 	cmd := &cobra.Command{
-		Use:   "restore <place> [folder...]",
+		Use:   "restore <repository> [folder...]",
 		Short: "Prepare a new store from a backup",
 		Long:  restoreLong,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,12 +89,13 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.Var(cli.Parsed(&r.wish.At, "time", "", parseTime), "at", `the last point up to this time, such as "2 hours ago"`)
+	f.Var(cli.Parsed(&r.wish.At, "time", "", parseTime), "at",
+		`the last restore point up to this time, such as "2 hours ago"`)
 	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
-	f.StringVar(&r.wish.Name, "point", "", "the point with this `name`, as \"ozone backup list\" shows it")
+	f.StringVar(&r.wish.Name, "point", "", "the restore point with this `name`, as \"ozone backup list\" shows it")
 	f.BoolVar(&r.Incomplete, "incomplete", false, "restore a point although some of its objects are missing")
-	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first om (ozone.om.db.dirs)")
-	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that om (default: ozone.om.node.id)")
+	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
+	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
 	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")
 	f.StringVarP(&r.endpoint, "endpoint", "e", "", "for --bucket: the `URL` of that store's S3 gateway")
 	return cmd

@@ -33,11 +33,11 @@ const attempts = 3
 func newRunCommand(s *cli.Session) *cobra.Command {
 	var create, withoutKeys bool
 	cmd := &cobra.Command{
-		Use:   "run <place>",
-		Short: "Add a point to a backup",
-		Long: `Add a point with the present state of the running store to a backup. Only new objects are sent,
-with all metadata. Then check the backup, and delete the points that are older than
-mini.backup.keep (30 days). An interrupted run continues where it was.
+		Use:   "run <repository>",
+		Short: "Add a restore point to a backup",
+		Long: `Add a restore point with the current state of the running store to a backup. Only new objects
+are sent, with all metadata. Then check the backup, and delete the restore points that are older
+than mini.backup.keep (30 days). An interrupted run continues where it was.
 
   export OZONE_BACKUP_PASSWORD=...
   ozone backup run --new /mnt/usb/store1     # the first time
@@ -66,7 +66,7 @@ mini.backup.keep (30 days). An interrupted run continues where it was.
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&create, "new", false, "begin a new backup if the place is empty")
+	cmd.Flags().BoolVar(&create, "new", false, "begin a new backup if the repository is empty")
 	cmd.Flags().BoolVar(&withoutKeys, "without-keys", false, "do without the keys of server-side encryption")
 	return cmd
 }

@@ -17,9 +17,10 @@ func newBucketForkCommand(s *cli.Session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fork <bucket-uri> <new-bucket-uri>",
 		Short: "Create a writable copy of a bucket without copying bytes",
-		Long: `Create a bucket with the keys that another one has, or had at a moment. Both share the stored bytes,
-and changes to one do not affect the other. The fork can be used at once. It gets the default
-encryption and the replication of the bucket, but no policy, ACLs, locks or other settings.
+		Long: `Create a bucket with the keys that another one has, or had at a point in time. Both share the
+stored bytes, and changes to one do not affect the other. The fork can be used at once. It gets
+the default encryption and the replication of the bucket, but no policy, ACLs, locks or other
+settings.
 
 ` + momentHelp + `
 
@@ -49,7 +50,7 @@ encryption and the replication of the bucket, but no policy, ACLs, locks or othe
 	})
 	cmd.Flags().Var(cli.Parsed(&o.Lifetime, "duration", "", parseDuration), "expires",
 		"delete the fork with all its keys after this `time`, such as 2h or 7d")
-	momentFlag(cmd.Flags(), "at", &o.At, "copy the bucket as it was at this `moment` (default: now)")
+	momentFlag(cmd.Flags(), "at", &o.At, "copy the bucket as it was at this `time` (default: now)")
 	cmd.Flags().StringVarP(&owner, "user", "u", "", "`owner` of the fork (default: that of the bucket)")
 	return cmd
 }

@@ -48,7 +48,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 		}),
 	}
 	f := cmd.Flags()
-	momentFlag(f, "at", &u.options.At, "bring back the keys that were deleted after this `moment`")
+	momentFlag(f, "at", &u.options.At, "bring back the keys that were deleted after this `time`")
 	f.StringVar(&name, "as", "", "give the bucket another `name`")
 	f.BoolVar(&merge, "merge", false, "bring the keys back into the new bucket with that name, where they are missing")
 	f.Uint64Var(&id, "id", 0, "the `id` of the bucket, if several had the name (default: the last one)")

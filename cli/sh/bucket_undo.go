@@ -15,11 +15,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-const undoHelp = `Keys that were created since then stay, and lock files and temporary keys stay away. --exact gives the
-bucket exactly the keys and contents of the moment instead. Tags and ACLs are not undone. An
-undo prints the command that takes it back. If it is interrupted, run it again.
+const undoHelp = `New objects stay, and deleted lock files and temporary objects are not restored. --exact returns
+the bucket to exactly the objects that it had at that time. Tags and ACLs of objects are not
+reverted. An undo prints the command that reverses it. If an undo is interrupted, run it again.
 
-The settings of the bucket, such as its policy, are taken back too. --exact also turns off versioning
+The settings of the bucket, such as its policy, are reverted too. --exact also turns off versioning
 and object lock if they are new. For the locks of a stolen key, run "ozone admin locks release" first.
 
 ` + momentHelp
@@ -30,8 +30,8 @@ func NewUndoCommand(s *cli.Session) *cobra.Command {
 	cmd := u.define(&cobra.Command{
 		Use:   "undo <bucket>",
 		Short: "Show what was deleted or overwritten in a bucket, and bring it back",
-		Long: `List who has deleted or overwritten what in a bucket, show what an undo would bring back, and ask.
-With --at, undo all changes after a moment.
+		Long: `List who has deleted or overwritten what in a bucket, and restore the soft-deleted objects after
+a preview. With --at, undo all changes after a point in time.
 
 ` + undoHelp + `
 
@@ -46,10 +46,10 @@ With --at, undo all changes after a moment.
 func newBucketUndoCommand(s *cli.Session) *cobra.Command {
 	u := &undo{s: s, command: "ozone sh bucket undo"}
 	return u.define(&cobra.Command{
-		Use:   "undo <bucket-uri> --at <moment>",
+		Use:   "undo <bucket-uri> --at <time>",
 		Short: "Bring back deleted and overwritten keys",
-		Long: `Bring back the keys that were deleted or overwritten after a moment. This is "ozone undo" for scripts:
-it does not ask.
+		Long: `Restore the objects that were deleted or overwritten after a point in time. This is "ozone undo"
+for scripts: it does not ask for confirmation.
 
 ` + undoHelp + `
 
@@ -73,8 +73,8 @@ type undo struct {
 // define gives cmd the flags and the action of an undo.
 func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
-	momentFlag(f, "at", &u.options.At, "a `moment` before the changes to undo")
-	momentFlag(f, "until", &u.options.Until, "only keys that were changed before this `moment`")
+	momentFlag(f, "at", &u.options.At, "a point in `time` before the changes to undo")
+	momentFlag(f, "until", &u.options.Until, "only keys that were changed before this `time`")
 	f.StringVarP(&u.options.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
 	f.BoolVar(&u.options.Exact, "exact", false, "also delete the keys that were created since, and cut off appends")

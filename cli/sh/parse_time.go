@@ -13,7 +13,7 @@ import (
 )
 
 // momentHelp says how moments are written.
-const momentHelp = `A moment is a time or the name of a snapshot. Times without a zone are local:
+const momentHelp = `A point in time can also be the name of a snapshot. Times without a zone are local:
 
   10:05  10:05:30  "yesterday 18:00"  "15m ago"  "2 hours ago"  "2026-12-22 10:05"  2026-12-22T10:05:00Z`
 

@@ -17,8 +17,8 @@ import (
 
 func newSnapshotCommand(s *cli.Session) *cobra.Command {
 	return cli.NewGroup("snapshot", "Create, list, compare and delete snapshots of buckets",
-		`Create, list, compare and delete snapshots. A snapshot is a name for the state of a bucket at one
-moment, and copies nothing. Its keys are in the folder .snapshot/NAME/ of the bucket.
+		`Create, list, compare and delete snapshots. A snapshot is a name for the state of a bucket at
+one point in time, and copies nothing. Its keys are in the folder .snapshot/NAME/ of the bucket.
 
   ozone sh snapshot create vol1/bucket1 monday
   ozone sh key get vol1/bucket1/.snapshot/monday/notes.txt
@@ -49,7 +49,7 @@ is printed.
 			return err
 		}),
 	}
-	momentFlag(cmd.Flags(), "at", &at, "keep the bucket as it was at this `moment` (default: now)")
+	momentFlag(cmd.Flags(), "at", &at, "keep the bucket as it was at this `time` (default: now)")
 	return cmd
 }
 
@@ -138,9 +138,9 @@ func newSnapshotDiffCommand(s *cli.Session) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "diff <bucket-uri> <from> [to]",
-		Short: "List the keys that differ between two moments",
-		Long: `List the keys that were created (+), deleted (-) or overwritten (M) between two moments, or between
-one and now. A renamed key is a deleted and a created one.
+		Short: "List the keys that differ between two points in time",
+		Long: `List the keys that were created (+), deleted (-) or overwritten (M) between two points in time,
+or between one and now. A renamed key is a deleted and a created one.
 
 ` + momentHelp + `
 

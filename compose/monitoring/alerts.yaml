@@ -9,14 +9,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Restart it. If its disk is lost, replace it: docs/cluster.md."
+          description: "Restart it. If its disk is lost, replace it: docs/operate.md."
       - alert: OzoneNoLeader
         expr: sum(ozone_om_leader) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No om leads, so writes fail"
-          description: "A majority of the oms must be up. If they are lost for good: docs/backup.md."
+          description: "A majority of the oms must be up. If they are lost for good: docs/metadata-recovery.md."
       - alert: OzoneObjectsMissing
         expr: max(ozone_om_missing_objects) > 0
         for: 5m

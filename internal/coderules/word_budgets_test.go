@@ -25,7 +25,8 @@ func TestOneServerNeedsFewWords(t *testing.T) {
 }
 
 func TestPromisesAreShort(t *testing.T) {
-	promises := regexp.MustCompile(`(?m)^(\d+)\. (.*(\n .*)*)`).FindAllStringSubmatch(prose(t, "../../docs/promises.md"), -1)
+	page := prose(t, "../../docs/promises.md")
+	promises := regexp.MustCompile(`(?m)^(\d+)\. (.*(\n .*)*)`).FindAllStringSubmatch(page, -1)
 	if len(promises) == 0 {
 		t.Fatal("no promises were found")
 	}

@@ -133,7 +133,7 @@ func (m *Member) Incomplete() error {
 		return errors.New("waiting for the other oms or a datanode to report the last acknowledged change")
 	case last < index:
 		return fmt.Errorf("the log of this om ends at entry %d, but the cluster has acknowledged changes up to entry "+
-			"%d; start the oms that have them; if they are lost for good, see docs/backup.md", last, index)
+			"%d; start the oms that have them; if they are lost for good, see docs/metadata-recovery.md", last, index)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func TestEveryChangeIsMarked(t *testing.T) {
 		var s *site
 		start := rapid.IntRange(0, 15).Draw(rt, "start")
 		// A version that an undo puts back can find no date that fits between those that the target has, if these
-		// are out of order. docs/replication.md names this limit.
+		// are out of order. docs/limits.md names this limit.
 		undos := rapid.Bool().Draw(rt, "undos in place of dates that are out of order")
 		for i := range 40 {
 			if i == start {

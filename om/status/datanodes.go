@@ -71,6 +71,7 @@ func foreignDatanodes(f *Facts) *ompb.Problem {
 	}
 	return problem("only-foreign-datanodes", ompb.Problem_ERROR, title,
 		"This cluster is new and has no datanodes. Perhaps the oms have lost their metadata.",
-		"If so, restore it (docs/backup.md): the objects are still on the datanodes. Otherwise correct the settings.",
+		"If so, restore it (docs/metadata-recovery.md): the objects are still on the datanodes. "+
+			"Otherwise correct the settings.",
 		f.Foreign)
 }

@@ -21,7 +21,7 @@ func missingObjects(f *Facts) *ompb.Problem {
 	advice := f.bringBack() + " If the disks are lost, restore the objects from a copy or delete them; " +
 		`"ozone admin container report" lists all of them.`
 	if f.Backup.GetLacking() {
-		advice += " If the restore has met damaged files, put good copies of them into the backup (docs/backup.md)."
+		advice += " If the restore has met damaged files, put good copies of them into the backup (docs/limits.md)."
 	}
 	return problem("objects-unreadable", ompb.Problem_ERROR, title,
 		"No reachable "+f.holder()+" has all of their data.", advice, f.Missing)

@@ -1,7 +1,7 @@
 # Any setting of docs/configuration.md, such as mini.s3g.region: eu-central-1. Put true, false and numbers in quotes.
 settings: {}
 
-# An existing secret with admin.key, secret.key, access-key, secret-key and sse-keys: docs/install.md. Without
+# An existing secret with admin.key, secret.key, access-key, secret-key and sse-keys: docs/kubernetes.md. Without
 # a name, the chart creates one, and keeps it when you uninstall. Argo CD and `helm template` need an existing
 # one: they would create new keys each time.
 keys:
@@ -40,7 +40,7 @@ om:
   storageClass: "" # that of the cluster; this cannot be changed later
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
   pod: {}
-  # Stops the oms and starts a pod with the volume of the first, to restore a backup: docs/backup.md.
+  # Stops the oms and starts a pod with the volume of the first, to restore a backup: docs/kubernetes.md.
   repair: false
 
 # Datanodes keep three copies of all data. Local disks are best for them.
@@ -65,7 +65,7 @@ server:
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 4Gi}}
   pod: {}
 
-# Saves the metadata of a cluster, but not the objects themselves: docs/backup.md.
+# Saves the metadata of a cluster, but not the objects themselves: docs/kubernetes.md.
 backup:
   schedule: "" # such as "0 3 * * *"; empty: no backups
   keep: 14

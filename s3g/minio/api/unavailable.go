@@ -19,7 +19,7 @@ func UnavailableFeatures() []Unavailable {
 		{"od,admin object,admin speedtest", "speedtest", `"ozone freon s3kg" measures the speed`},
 		{"session", "", `"ozone mc mirror" continues an interrupted copy`},
 		{"license", "", `use "ozone version"`},
-		{"update,admin update", "update", `docs/operate.md shows how to upgrade; "ozone version" shows the version`},
+		{"update,admin update", "update", `docs/upgrade.md shows how to upgrade; "ozone version" shows the version`},
 		{"share list", "", `the URLs are not recorded; "ozone mc share download" prints new ones`},
 		{"ilm tier,admin tier", "tier,tier-stats",
 			`all objects are on the same disks; "ozone mc ilm rule add" deletes old ones`},
