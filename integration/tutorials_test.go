@@ -25,6 +25,7 @@ func TestQuickStartTutorial(t *testing.T) {
 
 // TestProductionTutorial sets up a server, which then suffers an attack, gets a new disk, and is restored elsewhere.
 func TestProductionTutorial(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.Need(t, "openssl")
 	repository := strings.Replace(ozonetest.Start(t).Endpoint(), "//", "//key:secret@", 1)
@@ -59,7 +60,7 @@ func TestClusterTutorial(t *testing.T) {
 	}
 	for n := 1; n <= 3; n++ {
 		set(fmt.Sprint("ozone.om.ratis.port.store.om", n), r.port())
-		r.do(fmt.Sprintf("gateway[%d]=%s datanode[%[1]d]=%[3]d", n, r.address(), r.port()))
+		r.do(fmt.Sprintf("on_machine %d; gateway[N]=%s datanode[N]=%d", n, r.address(), r.port()))
 	}
 	set("mini.machine.name", "node$N")
 	set("ozone.s3g.http-address", "${gateway[N]}")
