@@ -62,7 +62,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 		return cmd.Args(cmd, args)
 	}
 	if coded, ok := errors.AsType[*ozerr.Error](err); ok {
-		return coded // the value is valid in Ozone, but not supported here
+		return coded // the flag has chosen its own error code
 	}
 	return Usagef("%v", err)
 }

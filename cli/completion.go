@@ -86,7 +86,7 @@ func candidates(ctx context.Context, c Cluster, a URI, typed string, deepest Lev
 			return nil, err
 		}
 		for _, b := range page {
-			names = append(names, b.Name+slash)
+			names = append(names, b.NameIn(o.Volume)+slash)
 		}
 	case KeyLevel:
 		begun = a.Key

@@ -27,7 +27,27 @@ func indented(v any, prefix string) ([]byte, error) {
 	if err := e.Encode(v); err != nil {
 		return nil, err
 	}
-	return escapeInJSON(bytes.TrimRight(b.Bytes(), "\n")), nil
+	return escapeInJSON(spaceBeforeColons(bytes.TrimRight(b.Bytes(), "\n"))), nil
+}
+
+// spaceBeforeColons writes members as Ozone does, "name" : 1, because scripts search for that text.
+func spaceBeforeColons(document []byte) []byte {
+	out := make([]byte, 0, len(document))
+	var inString, escaped bool
+	for _, c := range document {
+		switch {
+		case escaped:
+			escaped = false
+		case c == '\\':
+			escaped = true
+		case c == '"':
+			inString = !inString
+		case c == ':' && !inString:
+			out = append(out, ' ')
+		}
+		out = append(out, c)
+	}
+	return out
 }
 
 // escapeInJSON escapes the control characters that encoding/json does not escape. They

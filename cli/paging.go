@@ -55,7 +55,7 @@ func Volumes(ctx context.Context, c Cluster, prefix string) Pages[client.Volume,
 // Buckets lists the buckets of a volume with a prefix.
 func Buckets(ctx context.Context, c Cluster, volume, prefix string) Pages[client.Bucket, string] {
 	return Pages[client.Bucket, string]{
-		ID: func(b client.Bucket) string { return b.Name },
+		ID: func(b client.Bucket) string { return b.NameIn(volume) },
 		Fetch: func(after string, limit int) ([]client.Bucket, bool, error) {
 			return c.ListBuckets(ctx,
 				client.ListBucketsOptions{Volume: volume, Prefix: prefix, After: after, Limit: limit})

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
@@ -13,10 +14,25 @@ type List struct {
 	w      io.Writer
 	asJSON bool
 	count  int // items so far
+	// If the array is part of a JSON document: the text around the array, and its indentation.
+	before, after, indent string
 }
 
 // NewList returns an empty list that is printed to w.
 func NewList(w io.Writer, asJSON bool) *List { return &List{w: w, asJSON: asJSON} }
+
+// NewListIn returns a list that is printed inside of a JSON document, in place of its last empty array.
+func NewListIn(w io.Writer, document any) (*List, error) {
+	b, err := indented(document, "")
+	if err != nil {
+		return nil, err
+	}
+	text := string(b)
+	at := strings.LastIndex(text, "[]")
+	line := text[strings.LastIndexByte(text[:at], '\n')+1:]
+	indent, _, _ := strings.Cut(line, `"`)
+	return &List{w: w, asJSON: true, before: text[:at], after: text[at+len("[]"):], indent: indent}, nil
+}
 
 // Add prints one item: v in JSON mode, otherwise text.
 func (l *List) Add(v any, text string) error {
@@ -25,28 +41,28 @@ func (l *List) Add(v any, text string) error {
 		_, err := io.WriteString(l.w, text)
 		return err
 	}
-	b, err := indented(v, "  ")
+	b, err := indented(v, l.indent+"  ")
 	if err != nil {
 		return err
 	}
-	separator := ",\n  "
+	separator := ","
 	if l.count == 1 {
-		separator = "[\n  "
+		separator = l.before + "["
 	}
-	_, err = fmt.Fprintf(l.w, "%s%s", separator, b)
+	_, err = fmt.Fprintf(l.w, "%s\n%s  %s", separator, l.indent, b)
 	return err
 }
 
 // Close prints the end of the list. It does not close the writer.
 func (l *List) Close() error {
-	end := "\n]\n"
+	end := "\n" + l.indent + "]"
 	switch {
 	case !l.asJSON:
 		return nil
 	case l.count == 0:
-		end = "[]\n"
+		end = l.before + "[]"
 	}
-	_, err := io.WriteString(l.w, end)
+	_, err := io.WriteString(l.w, end+l.after+"\n")
 	return err
 }
 

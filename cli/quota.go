@@ -2,15 +2,16 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 // QuotaTarget is something that can have a quota, for NewQuotaCommands.
@@ -62,8 +63,9 @@ stores nothing. All versions count, and the parts of unfinished uploads; replica
 func QuotaFlags(f *pflag.FlagSet, c *client.QuotaChange) {
 	bytes := func(text string) error {
 		n, err := conf.ParseSize(text)
-		if err != nil || n <= 0 {
-			return errors.New("want a size such as 512MB or 10GB")
+		if err != nil || n <= 0 || strings.Contains(text, ".") {
+			return ozerr.New(ozerr.InvalidArgument,
+				"%s is invalid: a space quota is a whole number with a unit, such as 512MB or 10GB", text)
 		}
 		c.Bytes = new(uint64(n))
 		return nil
@@ -74,7 +76,8 @@ func QuotaFlags(f *pflag.FlagSet, c *client.QuotaChange) {
 	f.Func("namespace-quota", "largest number of objects, `N`", func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || n == 0 {
-			return errors.New("want a positive number; clrquota removes the limit")
+			return ozerr.New(ozerr.InvalidArgument,
+				"%s is invalid: a namespace quota is a positive whole number; clrquota removes the limit", text)
 		}
 		c.Objects = &n
 		return nil

@@ -153,6 +153,9 @@ func (a URI) KeyRef() client.KeyRef {
 // ParseS3Bucket parses an argument that names a bucket by its S3 name, or by volume and
 // bucket.
 func ParseS3Bucket(s string) (URI, error) {
+	if name, ok := strings.CutPrefix(s, "s3://"); ok {
+		return ParseBucket("/" + S3Volume + "/" + name)
+	}
 	a, err := parseURI(s)
 	if err == nil && a.Volume != "" && a.Bucket == "" {
 		a.Volume, a.Bucket = "", a.Volume

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -24,6 +25,7 @@ type Bucket struct {
 	Scheme              string // of erasure coding; "": the default of the cluster
 	Location            string // LocationConstraint as given at creation
 	S3                  bool   // reachable through S3 under Name
+	LinkSource          string // the name in the volume, if a link gave the bucket another Name in S3
 
 	ID                uint64
 	Versioning        string // "" (never), "Enabled", "Suspended"
@@ -39,6 +41,19 @@ type Bucket struct {
 	Usage     Usage    // only from GetBucket and ListBuckets
 	History   *History // likewise; nil if om keeps none
 	Copying   bool     // the bucket is a fork whose Usage is not complete yet
+}
+
+// Ref returns the reference to the bucket in its volume.
+func (b *Bucket) Ref() BucketRef {
+	return BucketRef{Volume: b.Volume, Bucket: cmp.Or(b.LinkSource, b.Name)}
+}
+
+// NameIn returns the name of the bucket in a listing of its volume, or in a listing of S3 if volume is "".
+func (b *Bucket) NameIn(volume string) string {
+	if volume == "" {
+		return b.Name
+	}
+	return b.Ref().Bucket
 }
 
 // CreateBucketOptions describe a new bucket.
@@ -110,8 +125,12 @@ func bucketRefTo(r BucketRef) *ompb.BucketRef {
 }
 
 func bucketFrom(b *ompb.BucketInfo) Bucket {
+	source := ""
+	if b.GetLink() != "" {
+		source = b.GetName()
+	}
 	return Bucket{
-		Volume: b.GetVolume(), Name: b.GetName(), Owner: b.GetOwner(),
+		Volume: b.GetVolume(), Name: b.S3Name(), LinkSource: source, Owner: b.GetOwner(),
 		Created: fromNS(b.GetCreatedNs()), Modified: fromNS(b.GetModifiedNs()),
 		Replication: b.GetReplication(), Scheme: b.GetScheme(), Location: b.GetLocation(), S3: b.GetS3(),
 		ID: b.GetId(), Versioning: b.GetVersioning(), ObjectLock: objectLockFrom(b.GetObjectLock()),

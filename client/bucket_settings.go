@@ -22,6 +22,7 @@ type BucketChange struct {
 	ReplicationConfig   *ReplicationConfig // existing data get the scheme too
 	UndoWindow          *time.Duration     // 0: off; negative: the default of the cluster
 	Schedule            *SnapshotSchedule
+	S3Name              string // replaces the name that the bucket has in S3
 
 	// ProtectHistory refuses a shorter UndoWindow, and a Schedule that deletes snapshots earlier.
 	ProtectHistory bool
@@ -80,6 +81,9 @@ func (c *Client) SetBucket(ctx context.Context, ref BucketRef, change BucketChan
 	case change.Schedule != nil:
 		op.Change = &ompb.SetBucket_SnapshotSchedule{
 			SnapshotSchedule: &ompb.SnapshotSchedule{Hourly: change.Schedule.Hourly, Daily: change.Schedule.Daily}}
+	case change.S3Name != "":
+		defer c.buckets.Purge()
+		op.Change = &ompb.SetBucket_S3Name{S3Name: change.S3Name}
 	case change.Owner != "":
 		op.Change = &ompb.SetBucket_Owner{Owner: change.Owner}
 	}

@@ -178,6 +178,9 @@ var keys = []Key{
 		Doc: "How long deleted and overwritten objects can be brought back, " +
 			"in buckets without a window of their own; 0s turns it off. Their space is freed after this time, " +
 			"that of short-lived ones earlier if the disks become full. Should be the same on every om."},
+	{Name: "mini.published.ip", Kind: KindString, Default: "",
+		Doc: "In a container: the IP address of the host on which the ports are published. " +
+			"With a loopback address, the status does not warn that other machines can reach a store in open mode."},
 	{Name: "mini.s3g.access.log", Kind: KindBool, Default: "false",
 		Doc: "Log every S3 request at level info; otherwise only at level debug."},
 	{Name: "mini.s3g.audit.file", Kind: KindString, Default: "",

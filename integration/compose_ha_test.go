@@ -108,6 +108,13 @@ func TestComposeHA(t *testing.T) {
 	mustPut(t, one, "/compose", nil)
 	mustPut(t, one, "/compose/before", body)
 	mustGet(t, two, "/compose/before", body)
+	for _, file := range []string{"/tmp/copy", "copy"} {
+		c.run("exec", "-T", "om1", "ozone", "sh", "key", "get", "/s3v/compose/before", file)
+	}
+	status, err := c.try("exec", "-T", "om1", "ozone", "admin", "status")
+	if !strings.Contains(status, "Servers") || strings.Contains(status, "Anyone can use") {
+		t.Errorf("ports on 127.0.0.1 need no warning: %v\n%s", err, status)
+	}
 	roles := c.run("exec", "-T", "om1", "ozone", "admin", "om", "roles")
 	found := regexp.MustCompile(`(?m)^(om\d) : LEADER`).FindStringSubmatch(roles)
 	if found == nil {

@@ -163,7 +163,7 @@ func TestAnyTwoOfFourDisks(t *testing.T) {
 	}
 	for i, pair := range pairs {
 		stored.put(t, s3, fmt.Sprintf("/bucket/last%d-", i), 1) // acknowledged just before the loss
-		admin.awaitOutput(fmt.Sprintf("debug replicas verify s3v/bucket/last%d-0", i), `"pass": true`)
+		admin.awaitOutput(fmt.Sprintf("debug replicas verify s3v/bucket/last%d-0", i), `"pass" : true`)
 		stored[fmt.Sprintf("/bucket/empty%d", i)] = nil
 		mustPut(t, s3, fmt.Sprintf("/bucket/empty%d", i), nil)
 		check(t, store.interrupt())
@@ -219,7 +219,7 @@ func TestStripesAtOnce(t *testing.T) {
 		}
 	} else {
 		t.Log("a datanode was too slow")
-		admin.awaitOutput("debug replicas verify /s3v/bucket", `"pass": true`)
+		admin.awaitOutput("debug replicas verify /s3v/bucket", `"pass" : true`)
 	}
 	for _, i := range rand.Perm(6)[:2] {
 		c.Datanodes[i].Kill()
@@ -300,13 +300,13 @@ func (c *encodedCluster) convert(t *testing.T) {
 	c.stored.put(t, c.s3, "/data/key", 32)
 	c.run("admin container report", "ENCODED: 0")
 	c.run("sh bucket set-replication-config /s3v/data -t EC -r rs-3-2-1024k")
-	c.run("sh bucket info /s3v/data", `"replicationType": "EC"`, `"data": 3`)
+	c.run("sh bucket info /s3v/data", `"replicationType" : "EC"`, `"data" : 3`)
 	c.awaitEncoded("encoded", c.stored.size())
 	c.awaitSpace(c.dir, 1.72, c.stored)
 	c.run("admin status", "erasure coding (rs-3-2-1024k) saves")
-	c.run("sh key info /s3v/data/key3", `"replicationType": "EC"`)
+	c.run("sh key info /s3v/data/key3", `"replicationType" : "EC"`)
 	c.run("admin container info "+c.largest().ID(), "Replication: EC/rs-3-2-1024k", "ReplicaIndex: 5")
-	c.run("debug replicas verify /s3v/data", `"pass": true`)
+	c.run("debug replicas verify /s3v/data", `"pass" : true`)
 }
 
 // encodedContainer is a part of the output of "ozone admin container list".
@@ -549,7 +549,7 @@ func (c *encodedCluster) storageClass(t *testing.T) {
 		c.run("admin container close " + container.ID())
 	}
 	for _, key := range []string{"put", "copied"} {
-		c.awaitOutput("sh key info /s3v/plain/"+key, `"replicationType": "EC"`, "rs-2-1-1024k")
+		c.awaitOutput("sh key info /s3v/plain/"+key, `"replicationType" : "EC"`, "rs-2-1-1024k")
 	}
 }
 
@@ -557,7 +557,7 @@ func (c *encodedCluster) convertBack(t *testing.T) {
 	c.run("sh bucket set-replication-config /s3v/data -t RATIS -r THREE")
 	c.awaitOutput("admin container list -r rs-3-2-1024k", "[]")
 	c.awaitEncoded("replicated", 1)
-	c.run("debug replicas verify /s3v/data", `"pass": true`)
+	c.run("debug replicas verify /s3v/data", `"pass" : true`)
 }
 
 // restore restores a backup that knows only replicas, when there are only shards.

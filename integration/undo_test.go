@@ -105,7 +105,7 @@ func TestUndoWithAWSCLI(t *testing.T) {
 	m.says("sh bucket undo /s3v/photos --by carol --at "+before, "Restored 2 keys (9.0 MiB): 2 deleted")
 
 	m.says(aws + "rb --force s3://photos")
-	m.says("sh bucket list s3v --deleted", `"deletedBy": "carol"`)
+	m.says("sh bucket list s3v --deleted", `"deletedBy" : "carol"`)
 	m.says("sh bucket undelete /s3v/photos", "is back", "Restored 4 keys")
 	m.says(aws + "sync s3://photos " + back)
 	for name, want := range contents {

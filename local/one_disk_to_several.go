@@ -38,14 +38,14 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 			return err
 		}
 		for _, b := range buckets {
-			if o.After = b.Name; b.Replication != client.One || b.Scheme == client.SchemeNone {
+			if o.After = b.NameIn(volume); b.Replication != client.One || b.Scheme == client.SchemeNone {
 				continue
 			}
 			// om converts existing data with one replica only if their bucket has a scheme of its own.
 			change := client.BucketChange{
 				ReplicationConfig: &client.ReplicationConfig{Scheme: cmp.Or(b.Scheme, c.scheme())},
 			}
-			ref := client.BucketRef{Volume: volume, Bucket: b.Name}
+			ref := b.Ref()
 			if _, err := c.client.SetBucket(ctx, ref, change, ""); err != nil {
 				return err
 			}

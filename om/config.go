@@ -49,7 +49,7 @@ type Config struct {
 	CheckInterval time.Duration `conf:"mini.om.check.interval"` // 0: only on request
 
 	Secure       bool   `conf:"ozone.security.enabled"`
-	ChosenMode   bool   // Secure is set and no default, so the status does not warn of open mode
+	ChosenMode   bool   // the status does not warn of open mode, see conf.Config.AcceptsOpenMode
 	AdminKeyFile string `conf:"ozone.admin.key.file"`
 	// SecretKey encrypts S3 secrets. If it is "", it is in SecretKeyFile.
 	SecretKey     string `conf:"ozone.om.s3.secret.key"`
@@ -132,7 +132,7 @@ func (c *Config) Validate() error {
 func FromConf(k *conf.Config) (Config, error) {
 	c := DefaultConfig()
 	k.Fill(&c)
-	c.ChosenMode = k.IsSet("ozone.security.enabled")
+	c.ChosenMode = k.AcceptsOpenMode()
 	c.Conf = k.WriteXML
 	if base := k.String("ozone.metadata.dirs"); c.Dir == "" && base != "" {
 		c.Dir = filepath.Join(base, "om")

@@ -88,7 +88,7 @@ func (c *Config) Validate() error {
 func FromConf(c *conf.Config) (cfg Config, err error) {
 	cfg = DefaultConfig()
 	c.Fill(&cfg)
-	cfg.ChosenMode = c.IsSet("ozone.security.enabled")
+	cfg.ChosenMode = c.AcceptsOpenMode()
 	for i, d := range cfg.Domains {
 		cfg.Domains[i] = strings.ToLower(strings.Trim(d, "."))
 	}

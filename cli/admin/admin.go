@@ -26,6 +26,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		newTopologyCommand(s),
 		newContainerCommand(s),
 		newOMAdminCommand(s),
+		newSCMAdminCommand(s),
 		newSafemodeCommand(s),
 		newReplicationManagerCommand(s),
 		newBalancerCommand(s),

@@ -87,12 +87,15 @@ func containerIDs(args []string) ([]uint64, error) {
 	for _, arg := range args {
 		id, err := strconv.ParseUint(arg, 10, 64)
 		if err != nil || id == 0 {
-			return nil, ozerr.New(ozerr.InvalidArgument,
-				"Container IDs must be positive integers. Invalid container ID: %s", arg)
+			return nil, invalidContainerID(arg)
 		}
 		ids = append(ids, id)
 	}
 	return ids, nil
+}
+
+func invalidContainerID(arg string) error {
+	return ozerr.New(ozerr.InvalidArgument, "Container IDs must be positive integers. Invalid container ID: %s", arg)
 }
 
 // containerJSON uses Ozone's field names where Ozone has the field.

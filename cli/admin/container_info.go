@@ -3,11 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
@@ -33,7 +36,19 @@ func newContainerInfoCommand(s *cli.Session) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array")
+	cmd.SetFlagErrorFunc(negativeIDError)
 	return cmd
+}
+
+// negativeIDError reports a negative number as an invalid id, and not as an unknown flag.
+func negativeIDError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		text := "-" + unknown.GetSpecifiedShortnames()
+		if _, err := strconv.Atoi(text); err == nil {
+			return invalidContainerID(text)
+		}
+	}
+	return cmd.Parent().FlagErrorFunc()(cmd, err)
 }
 
 func runContainerInfo(ctx context.Context, ids []uint64, asJSON bool, c cli.Nodes, out io.Writer) error {

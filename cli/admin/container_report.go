@@ -40,9 +40,8 @@ are listed by name: the first 1000, or all of them with -a.
 
 type containerReport struct {
 	Time     cli.Time            `json:"reportTimeStamp"`
-	States   map[string]uint64   `json:"containerStateSummary"`
-	Health   map[string]uint64   `json:"containerHealthSummary"`
-	Samples  map[string][]uint64 `json:"containerSamples"`
+	Stats    map[string]uint64   `json:"stats"` // by state and by health
+	Samples  map[string][]uint64 `json:"samples"`
 	Orders   uint64              `json:"ordersUnderWay"`
 	Bytes    uint64              `json:"bytesToCopy"`
 	Missing  []missingObject     `json:"missingObjects"`
@@ -74,10 +73,13 @@ func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Redundancy,
 	parts := slices.DeleteFunc(slices.Clone(past), func(o missingObject) bool { return o.Part == 0 })
 	past = slices.DeleteFunc(past, func(o missingObject) bool { return o.Part != 0 })
 	if asJSON {
+		stats := counts(containerStates, r.ByState)
+		for _, health := range containerHealths {
+			stats[health] = max(stats[health], r.ByHealth[health]) // UNHEALTHY is also a state
+		}
 		return cli.PrintJSON(out, containerReport{
 			Time:     cli.Time(r.Reported),
-			States:   counts(containerStates, r.ByState),
-			Health:   counts(containerHealths, r.ByHealth),
+			Stats:    stats,
 			Samples:  r.Samples,
 			Orders:   r.Orders,
 			Bytes:    r.BytesToCopy,

@@ -32,8 +32,8 @@ func newDatanodeAdminCommand(s *cli.Session) *cobra.Command {
 }
 
 type datanodeListOptions struct {
-	state, opState, id, host string
-	asJSON                   bool
+	state, opState, id, host, ip string
+	asJSON                       bool
 }
 
 func newDatanodeListCommand(s *cli.Session) *cobra.Command {
@@ -56,9 +56,15 @@ func newDatanodeListCommand(s *cli.Session) *cobra.Command {
 	}
 	f := cmd.Flags()
 	o.addFlags(f)
+	o.addNodeFlags(f)
+	return cmd
+}
+
+// addNodeFlags defines the flags that name datanodes, which usageinfo uses too.
+func (o *datanodeListOptions) addNodeFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.id, "node-id", "", "only the node with this `id`")
 	f.StringVar(&o.host, "hostname", "", "only nodes of this host `name`")
-	return cmd
+	f.StringVar(&o.ip, "ip", "", "only nodes with this IP `address`")
 }
 
 // addFlags defines the flags that printTopology uses too.
@@ -72,6 +78,7 @@ func (o datanodeListOptions) wants(n client.NodeInfo) bool {
 	return (o.state == "" || strings.EqualFold(o.state, n.Health)) &&
 		(o.opState == "" || strings.EqualFold(o.opState, n.OpState)) &&
 		(o.id == "" || o.id == n.ID) &&
+		(o.ip == "" || o.ip == hostOf(n.Address)) &&
 		(o.host == "" || o.host == n.Host)
 }
 
@@ -115,6 +122,7 @@ func hostOf(address string) string {
 type datanodeJSON struct {
 	ID                   string   `json:"id"`
 	HostName             string   `json:"hostName"`
+	IPAddress            string   `json:"ipAddress"`
 	Address              string   `json:"address"`
 	HTTPAddress          string   `json:"httpAddress"`
 	NetworkLocation      string   `json:"networkLocation"`
@@ -141,7 +149,7 @@ func endOf(n client.NodeInfo) int64 {
 
 func datanodeJSONOf(n client.NodeInfo) datanodeJSON {
 	return datanodeJSON{
-		ID: n.ID, HostName: n.Host, Address: n.Address, HTTPAddress: n.HTTPAddress,
+		ID: n.ID, HostName: n.Host, IPAddress: hostOf(n.Address), Address: n.Address, HTTPAddress: n.HTTPAddress,
 		NetworkLocation: rackOf(n), Version: n.Version,
 		OpState: n.OpState, PersistedOpState: n.OpState, PersistedOpStateEnds: endOf(n), HealthState: n.Health,
 		Capacity: n.Capacity, Used: n.Used, Remaining: n.Remaining, ContainerCount: n.Containers,

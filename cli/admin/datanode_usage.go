@@ -15,9 +15,9 @@ import (
 )
 
 type usageInfoOptions struct {
+	datanodeListOptions
 	most, least bool
 	count       int
-	asJSON      bool
 }
 
 func newUsageInfoCommand(s *cli.Session) *cobra.Command {
@@ -42,12 +42,13 @@ func newUsageInfoCommand(s *cli.Session) *cobra.Command {
 	f.BoolVarP(&o.most, "most-used", "m", false, "the fullest first (the default)")
 	f.BoolVarP(&o.least, "least-used", "l", false, "the emptiest first")
 	cli.PositiveFlag(f, &o.count, "count", "c", 1000, "show at most `N` datanodes")
+	o.addNodeFlags(f)
 	f.BoolVar(&o.asJSON, "json", false, "print a JSON array")
 	return cmd
 }
 
 func runUsageInfo(ctx context.Context, o usageInfoOptions, c cli.Nodes, out io.Writer) error {
-	all, err := c.ListNodes(ctx)
+	all, err := o.list(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -62,14 +63,37 @@ func runUsageInfo(ctx context.Context, o usageInfoOptions, c cli.Nodes, out io.W
 	if !o.asJSON {
 		fmt.Fprintf(out, "Usage Information (%d Datanodes)\n\n", len(all))
 	}
-	return printNodes(out, o.asJSON, all, usageText)
+	return cli.PrintList(out, o.asJSON, all, func(n client.NodeInfo) (any, string) {
+		return usageJSONOf(n), usageText(n)
+	})
 }
 
-func usedShare(n client.NodeInfo) float64 {
-	if n.Capacity == 0 {
+// usageJSON has those of Ozone's fields that datanodes report here.
+type usageJSON struct {
+	Datanode         datanodeJSON `json:"datanodeDetails"`
+	Capacity         uint64       `json:"ozoneCapacity"`
+	Used             uint64       `json:"ozoneUsed"`
+	UsedPercent      float64      `json:"ozoneUsedPercent"`
+	Available        uint64       `json:"ozoneAvailable"`
+	AvailablePercent float64      `json:"ozoneAvailablePercent"`
+	Containers       uint64       `json:"containerCount"`
+}
+
+func usageJSONOf(n client.NodeInfo) usageJSON {
+	return usageJSON{
+		Datanode: datanodeJSONOf(n), Capacity: n.Capacity, Containers: n.Containers,
+		Used: n.Used, UsedPercent: 100 * usedShare(n),
+		Available: n.Remaining, AvailablePercent: 100 * shareOf(n.Remaining, n.Capacity),
+	}
+}
+
+func usedShare(n client.NodeInfo) float64 { return shareOf(n.Used, n.Capacity) }
+
+func shareOf(bytes, capacity uint64) float64 {
+	if capacity == 0 {
 		return 0
 	}
-	return float64(n.Used) / float64(n.Capacity)
+	return float64(bytes) / float64(capacity)
 }
 
 func usageText(n client.NodeInfo) string {

@@ -13,7 +13,7 @@ import (
 )
 
 func newOMAdminCommand(s *cli.Session) *cobra.Command {
-	cmd := cli.NewGroup("om", "Manage the metadata servers and their group",
+	return cli.NewGroup("om", "Manage the metadata servers and their group",
 		`Manage the metadata servers (OMs), which know all objects and where they are stored.
 
   ozone admin om roles
@@ -32,7 +32,13 @@ func newOMAdminCommand(s *cli.Session) *cobra.Command {
 		newOMRecoverCommand(s),
 		newOMAdoptCommand(s),
 	)
-	cmd.Aliases = []string{"scm"} // om takes on the duties of SCM
+}
+
+// newSCMAdminCommand returns the commands of om under the name of Ozone's SCM, whose duties om has. It is not an
+// alias, because "roles" must know under which name it runs.
+func newSCMAdminCommand(s *cli.Session) *cobra.Command {
+	cmd := newOMAdminCommand(s)
+	cmd.Use, cmd.Hidden = "scm", true
 	return cmd
 }
 

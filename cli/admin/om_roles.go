@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -11,7 +12,7 @@ import (
 )
 
 func newRolesCommand(s *cli.Session) *cobra.Command {
-	var asJSON bool
+	var asJSON, asTable bool
 	cmd := &cobra.Command{
 		Use: "roles", Aliases: []string{"getserviceroles"},
 		Short: "List the metadata servers and their roles",
@@ -19,15 +20,23 @@ func newRolesCommand(s *cli.Session) *cobra.Command {
 
   ozone admin om roles
   ozone admin om roles --json`,
-		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			group, err := c.Roles(ctx)
-			if err != nil {
-				return err
-			}
-			return printRoles(s, asJSON, group)
-		}),
 	}
+	cmd.RunE = s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+		group, err := c.Roles(ctx)
+		if err != nil {
+			return err
+		}
+		switch {
+		case asTable:
+			return printRolesTable(s, group)
+		case asJSON && cmd.Parent().Name() == "scm":
+			return printSCMRoles(s, group)
+		}
+		return printRoles(s, asJSON, group)
+	})
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array")
+	cmd.Flags().BoolVar(&asTable, "table", false, "print a table")
+	cmd.MarkFlagsMutuallyExclusive("json", "table")
 	addServiceID(s, cmd)
 	return cmd
 }
@@ -53,8 +62,34 @@ func printRoles(s *cli.Session, asJSON bool, group client.Roles) error {
 		}
 		return roleJSON{host: {r.Role, r.ID, r.Address, r.Clock, r.Trouble}}, line + "\n"
 	})
-	if err != nil || asJSON || group.Outage == "" {
+	if err != nil || asJSON {
 		return err
+	}
+	return printOutage(s, group)
+}
+
+func printRolesTable(s *cli.Session, group client.Roles) error {
+	table := tabwriter.NewWriter(s.Out, 0, 0, 1, ' ', 0)
+	fmt.Fprintln(table, "| Host Name\t| Node ID\t| Role\t|")
+	for _, r := range group.Roles {
+		fmt.Fprintf(table, "| %s\t| %s\t| %s\t|\n", hostOf(r.Address), r.ID, r.Role)
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	return printOutage(s, group)
+}
+
+// printSCMRoles prints the oms as JSON with the fields that Ozone has for its SCMs.
+func printSCMRoles(s *cli.Session, group client.Roles) error {
+	return cli.PrintList(s.Out, true, group.Roles, func(r client.Role) (any, string) {
+		return map[string]string{"address": r.Address, "raftPeerRole": r.Role, "ID": r.ID}, ""
+	})
+}
+
+func printOutage(s *cli.Session, group client.Roles) error {
+	if group.Outage == "" {
+		return nil
 	}
 	return s.Printf("There is no leader: %s\n", group.Outage)
 }

@@ -118,7 +118,7 @@ func choose(settings []conf.Setting, wanted []string) ([]conf.Setting, error) {
 		})
 		if i < 0 {
 			return nil, ozerr.New(ozerr.InvalidArgument,
-				"configuration key %s is unknown; \"ozone getconf\" lists all keys", name)
+				"Configuration %s is missing; \"ozone getconf\" lists all keys", name)
 		}
 		chosen = append(chosen, settings[i])
 	}

@@ -9,22 +9,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/cli/freon/load"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/conf"
 )
 
-// listLength is the number of keys that LIST_KEYS requests.
-const listLength = 100
+// metadataLoad holds the flags of ommg.
+type metadataLoad struct {
+	keyLoad
+	size      int64 // of the keys that CREATE_KEY writes
+	batchSize int   // the number of keys that LIST_KEYS requests
+}
 
 func newMetadataLoadCommand(s *cli.Session) *cobra.Command {
-	var k keyLoad
+	var k metadataLoad
 	var operation string
 	cmd := &cobra.Command{
 		Use: "ommg", Aliases: []string{"om-metadata-generator"},
 		Short: "Repeat one operation on om, without datanodes",
 		Long: `Repeat one operation on om, without datanodes and gateways.
 
-  CREATE_KEY   create an empty key
+  CREATE_KEY   create an empty key, or with --size one whose bytes go to datanodes
   READ_KEY     look up a key made by CREATE_KEY with the same prefix
-  LIST_KEYS    list 100 keys of the prefix, from a different key each time
+  GET_KEYINFO  the same as READ_KEY
+  LIST_KEYS    list --batch-size keys of the prefix, from a different key each time
   INFO_BUCKET  look up the bucket
   INFO_VOLUME  look up the volume
 
@@ -48,23 +54,27 @@ func newMetadataLoadCommand(s *cli.Session) *cobra.Command {
 	}
 	k.addFlags(cmd)
 	cmd.Flags().StringVar(&operation, "operation", "CREATE_KEY", "the `operation`")
+	cmd.Flags().VarP(cli.Parsed(&k.size, "size", "0", conf.ParseSize), "size", "s", "`size` of the keys of CREATE_KEY")
+	cli.PositiveFlag(cmd.Flags(), &k.batchSize, "batch-size", "", 100, "number of keys that LIST_KEYS requests, `N`")
 	return cmd
 }
 
 // metadataOperation returns the operation of ommg with that name, nil if there is none.
-func (k *keyLoad) metadataOperation(name string) func(ctx context.Context, c cli.Cluster, n int64) error {
-	empty := load.NewContent(0)
+func (k *metadataLoad) metadataOperation(name string) func(ctx context.Context, c cli.Cluster, n int64) error {
+	content := load.NewContent(k.size)
+	lookUp := func(ctx context.Context, c cli.Cluster, n int64) error {
+		_, err := c.GetObject(ctx, k.key(n), "")
+		return err
+	}
 	return map[string]func(context.Context, cli.Cluster, int64) error{
 		"CREATE_KEY": func(ctx context.Context, c cli.Cluster, n int64) error {
-			_, err := putKey(ctx, c, k.key(n), empty, "")
+			_, err := putKey(ctx, c, k.key(n), content, "")
 			return err
 		},
-		"READ_KEY": func(ctx context.Context, c cli.Cluster, n int64) error {
-			_, err := c.GetObject(ctx, k.key(n), "")
-			return err
-		},
+		"READ_KEY":    lookUp,
+		"GET_KEYINFO": lookUp,
 		"LIST_KEYS": func(ctx context.Context, c cli.Cluster, n int64) error {
-			o := client.ListOptions{Prefix: k.prefix + "/", After: k.keyName(n), Limit: listLength}
+			o := client.ListOptions{Prefix: k.prefix + "/", After: k.keyName(n), Limit: k.batchSize}
 			_, err := c.ListObjects(ctx, k.BucketRef, o)
 			return err
 		},

@@ -132,8 +132,9 @@ func (f *files) list(ctx context.Context, p place, do func(file) error) error {
 			return do(file{place: p.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
 		})
 	case p.Bucket == "":
-		return cli.Buckets(ctx, f.store, p.BucketRef().Volume, "").Each(func(b client.Bucket) error {
-			return do(file{place: p.child(b.Name), folder: true, modified: b.Modified, owner: b.Owner})
+		volume := p.BucketRef().Volume
+		return cli.Buckets(ctx, f.store, volume, "").Each(func(b client.Bucket) error {
+			return do(file{place: p.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
 		})
 	}
 	prefix := ""

@@ -39,8 +39,11 @@ func (f *files) makeFolder(ctx context.Context, p place, parents bool) error {
 	case p.Bucket == "":
 		return f.store.CreateVolume(ctx, p.Volume, "")
 	case p.Key == "":
-		_, err = f.store.CreateBucket(ctx, client.CreateBucketOptions{Volume: p.Volume, Bucket: p.Bucket,
+		b, err := f.store.CreateBucket(ctx, client.CreateBucketOptions{Volume: p.Volume, Bucket: p.Bucket,
 			S3: p.Volume == cli.S3Volume})
+		if err == nil {
+			cli.WarnIfHiddenFromS3(f.session.Err, b)
+		}
 		return err
 	}
 	ref := p.KeyRef()

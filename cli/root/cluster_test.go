@@ -61,7 +61,7 @@ func TestBucketInfoShowsVersioning(t *testing.T) {
 		if _, err := store.Client().SetBucket(t.Context(), client.BucketRef{Bucket: "photos"}, change, ""); err != nil {
 			t.Fatal(err)
 		}
-		want := fmt.Sprintf(`"versioning": %t`, state == "Enabled")
+		want := fmt.Sprintf(`"versioning" : %t`, state == "Enabled")
 		if out := must(t, store.OMAddress(), "sh", "bucket", "info", "s3v/photos"); !strings.Contains(out, want) {
 			t.Errorf("%s: want %s in %s", state, want, out)
 		}
@@ -222,7 +222,7 @@ func TestFreonOnACluster(t *testing.T) {
 		{append([]string{"s3kg", "-n", "50", "-b", "s3b", "--size", "0"}, s3...), "Successful executions: 50"},
 		{append([]string{"s3kg", "-n", "2", "-b", "s3b", "--multi-part-upload", "--parts", "2", "-s", "5MB"}, s3...), "Successful executions: 2"},
 		{[]string{"randomkeys", "--num-of-keys", "3", "--validate-writes"}, "Number of Keys added: 75"},
-		{[]string{"rk", "--num-of-volumes", "1", "--num-of-buckets", "1", "--num-of-keys", "3", "--json"}, `"numOfKeys": 3`},
+		{[]string{"rk", "--num-of-volumes", "1", "--num-of-buckets", "1", "--num-of-keys", "3", "--json"}, `"numOfKeys" : 3`},
 	} {
 		t.Run(strings.Join(test.args[:1], " "), func(t *testing.T) {
 			if out := must(t, om, append([]string{"freon"}, test.args...)...); !strings.Contains(out, test.want) {

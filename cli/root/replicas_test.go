@@ -23,12 +23,12 @@ func TestVerifyReplicas(t *testing.T) {
 	must(t, om, "sh", "bucket", "create", "vol1/bucket1")
 	must(t, om, "sh", "key", "put", "vol1/bucket1/key", filepath.Join(work, "key"))
 	if out := must(t, om, "debug", "replicas", "verify", "--all-results", "vol1/bucket1"); strings.Count(out,
-		`"pass": true`) != 5 {
+		`"pass" : true`) != 5 {
 		t.Errorf("before: %s", out)
 	}
 	damage(t, dir, content[:100])
 	r := runNetwork(t, om, "debug", "replicas", "verify", "vol1/bucket1/key")
-	if r.code != 255 || strings.Count(r.out, `"pass": true`) != 2 || strings.Count(r.out, `"failure"`) != 1 {
+	if r.code != 255 || strings.Count(r.out, `"pass" : true`) != 2 || strings.Count(r.out, `"failure"`) != 1 {
 		t.Errorf("after: %s", r)
 	}
 }

@@ -25,13 +25,20 @@ import (
 
 const rootLong = `ozone is the command line of Mini Ozone, an object store that speaks S3.
 
-Start a whole cluster in this terminal, then use it from another:
+Start a store in this terminal:
 
   ozone local run
-  ozone sh volume create vol1
-  ozone sh bucket create vol1/bucket1
-  ozone sh key put vol1/bucket1/hello.txt ./hello.txt
-  ozone sh key cat vol1/bucket1/hello.txt
+
+Use it from another terminal with any S3 client and any access key:
+
+  aws --endpoint-url http://localhost:9878 s3 mb s3://photos
+  aws --endpoint-url http://localhost:9878 s3 cp cat.jpg s3://photos/
+
+Look after it:
+
+  ozone admin status                  show what needs attention
+  ozone undo photos                   bring back deleted or overwritten objects
+  ozone sh bucket path s3://photos    show the volume of an S3 bucket
 
 Every command connects to om at the configured address (ozone.om.address), or else to the store
 that runs on this machine, or else to localhost:9862. The exit code is 0 for success, 2 for
@@ -73,7 +80,7 @@ func newRootCommand(s *cli.Session) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	add(groupStore, sh.NewCommand(s), s3.NewCommand(s), mc.NewCommand(s), fs.NewCommand(s), sh.NewUndoCommand(s))
+	add(groupStore, newShellCommand(s), s3.NewCommand(s), mc.NewCommand(s), fs.NewCommand(s), sh.NewUndoCommand(s))
 	add(groupStore, s3.NewReplicateCommand(s))
 	add(groupAdmin, admin.NewCommand(s), backup.NewCommand(s), debug.NewCommand(s),
 		config.NewGetconfCommand(s), config.NewGenconfCommand(s))

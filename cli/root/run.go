@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 )
@@ -33,13 +35,17 @@ func Main(args []string) int {
 // run runs one command line in the given environment and returns the exit code.
 func run(ctx context.Context, env cli.Environment, args []string) int {
 	s := &cli.Session{Environment: env}
-	root := newRootCommand(s)
+	return execute(ctx, s, newRootCommand(s), args)
+}
+
+// execute runs one command line with the commands of a session and returns the exit code.
+func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []string) int {
 	root.SetArgs(longFlags(args))
-	root.SetIn(env.In)
-	root.SetOut(env.Out)
-	root.SetErr(env.Err)
+	root.SetIn(s.In)
+	root.SetOut(s.Out)
+	root.SetErr(s.Err)
 	cmd, err := root.ExecuteContextC(ctx)
-	return cli.Report(env.Err, cmd, err, s.Verbose)
+	return cli.Report(s.Err, cmd, err, s.Verbose)
 }
 
 // longFlags accepts Ozone's long flags with one dash, as in "getconf -confKey KEY" and

@@ -142,7 +142,7 @@ func replay(t *testing.T, transcript string, c cli.Cluster) string {
 func stable(text string) string {
 	text = regexp.MustCompile(`(block \d+/)\d+`).ReplaceAllString(text, "${1}ID")
 	text = regexp.MustCompile(`generated at \S+`).ReplaceAllString(text, "generated at TIME")
-	return regexp.MustCompile(`"reportTimeStamp": "[^"]+"`).ReplaceAllString(text, `"reportTimeStamp": "TIME"`)
+	return regexp.MustCompile(`"reportTimeStamp" : "[^"]+"`).ReplaceAllString(text, `"reportTimeStamp" : "TIME"`)
 }
 
 // outcome is the output and the exit code of a command.

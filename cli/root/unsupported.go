@@ -39,7 +39,7 @@ func instead() map[string]string {
 		"admin safemode exit": `safe mode ends when enough datanodes are healthy: "ozone admin safemode wait"`,
 		"admin safemode enter": `safe mode only lasts while datanodes are missing: ` +
 			`"ozone admin safemode status"`,
-		"admin om deletedBlocksTxn": `deleted blocks need no attention; "ozone admin status" shows problems`,
+		"admin scm deletedBlocksTxn": `deleted blocks need no attention; "ozone admin status" shows problems`,
 		"admin container create": `om creates containers when they are needed; ` +
 			`"ozone admin container list" shows them`,
 		"admin container reconcile": `replicas are compared and repaired all the time; ` +
@@ -85,9 +85,7 @@ func insteadOfFlags() map[string]string {
 		"enforcegdpr":     encrypt,
 		"stream":          "keys are always streamed to the datanodes; leave the flag out",
 		"table":           "leave the flag out, or use --json",
-		"scm":             "om has the duties of SCM; name it with --om host:port",
 		"id":              "there is only one service; leave the flag out, or name an om with --om host:port",
-		"execute":         `run each command from your shell, such as "ozone sh"`,
 		"interactive":     `run commands from your shell; "ozone completion" completes them there`,
 		"loglevel":        "--verbose prints the causes of an error",
 		"container-state": `"ozone debug key" shows the state of the containers`,

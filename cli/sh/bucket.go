@@ -44,19 +44,23 @@ func newBucketCreateCommand(s *cli.Session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create <bucket-uri>",
 		Short: "Create a bucket",
-		Long: `Create a bucket in a volume. It prints nothing on success. S3 clients can use the bucket
-if its name is a valid S3 bucket name and no other volume has a bucket of that name.
+		Long: `Create a bucket in a volume. S3 clients can use the bucket under the same name, unless the name is
+invalid or already taken in S3. In that case the command prints a warning, and otherwise nothing.
 
   ozone sh bucket create vol1/bucket1
   ozone sh bucket create vol1/bucket1 -r THREE
   ozone sh bucket create vol1/bucket1 -t EC -r rs-4-2-1024k`,
 		ValidArgsFunction: s.CompleteURI(cli.VolumeLevel),
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			_, err := c.CreateBucket(ctx, client.CreateBucketOptions{
+			b, err := c.CreateBucket(ctx, client.CreateBucketOptions{
 				Volume: a.Volume, Bucket: a.Bucket, Owner: owner, S3: a.Volume == cli.S3Volume,
 				Replication: config.Replication, Scheme: config.Scheme,
 			})
-			if err == nil && window != nil {
+			if err != nil {
+				return err
+			}
+			cli.WarnIfHiddenFromS3(s.Err, b)
+			if window != nil {
 				_, err = c.SetBucket(ctx, a.BucketRef(), client.BucketChange{UndoWindow: window}, "")
 				err = ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s exists now, but with the default undo window",
 					a.Bucket)
@@ -90,14 +94,16 @@ func newBucketListCommand(s *cli.Session) *cobra.Command {
   ozone sh bucket list vol1
   ozone sh bucket list vol1 -p log- -s log-2025`,
 		RunE: s.OnURI(cli.ParseVolume, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+			show := func(b client.Bucket) bucketJSON { return bucketJSONIn(a.Volume, b) }
 			if !deleted {
-				return printPages(s, o, cli.Buckets(ctx, c, a.BucketRef().Volume, o.prefix), bucketJSONOf)
+				return printPages(s, o, cli.Buckets(ctx, c, a.BucketRef().Volume, o.prefix), show)
 			}
 			all, err := c.ListDeletedBuckets(ctx, a.BucketRef(), "")
 			if err != nil {
 				return err
 			}
-			return printSlice(s, o, all, func(b client.Bucket) string { return b.Name }, bucketJSONOf)
+			name := func(b client.Bucket) string { return b.NameIn(a.BucketRef().Volume) }
+			return printSlice(s, o, all, name, show)
 		}),
 	}
 	o.addFlags(cmd, "buckets")
@@ -117,7 +123,7 @@ func newBucketInfoCommand(s *cli.Session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.PrintJSON(s.Out, bucketJSONOf(b))
+			return cli.PrintJSON(s.Out, bucketJSONIn(a.Volume, b))
 		}),
 	}
 }
@@ -130,19 +136,29 @@ func NewBucketPathCommand(s *cli.Session) *cobra.Command {
 		Long: `Show the volume of an S3 bucket and its Ozone file system URI. A bucket
 that was created through S3 is in the volume "s3" + the access key in lower case.
 
-  ozone sh bucket path bucket1`,
+  ozone sh bucket path bucket1
+  ozone sh bucket path s3://bucket1`,
 		RunE: s.OnURI(cli.ParseS3Bucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			b, err := c.GetBucket(ctx, a.BucketRef(), "")
 			if err != nil {
 				return err
 			}
 			if s.Verbose {
-				fmt.Fprintf(s.Out, "Mapping created for S3Bucket is : %s/%s\n", b.Volume, b.Name)
+				fmt.Fprintf(s.Out, "Mapping created for S3Bucket is : %s/%s\n", b.Volume, b.Ref().Bucket)
 			}
 			fmt.Fprintf(s.Out, "Volume name for S3Bucket is : %s\n", b.Volume)
-			return s.Printf("Ozone FileSystem Uri is : o3fs://%s.%s\n", b.Name, b.Volume)
+			return s.Printf("Ozone FileSystem Uri is : %s\n", fileSystemURI(b.Ref()))
 		}),
 	}
+}
+
+// fileSystemURI returns the URI of a bucket for "ozone fs". Dots separate the names in o3fs, so names that contain
+// dots need ofs.
+func fileSystemURI(ref client.BucketRef) string {
+	if strings.Contains(ref.Volume+ref.Bucket, ".") {
+		return "ofs:///" + ref.Volume + "/" + ref.Bucket
+	}
+	return "o3fs://" + ref.Bucket + "." + ref.Volume
 }
 
 // checkLayout accepts Ozone's layouts for file systems too, because "ozone fs" works with all buckets here.

@@ -43,6 +43,7 @@ settings.
 			return err
 		}
 		fmt.Fprintf(s.Out, "Bucket %s is a fork of %s.\n", bucketPath(fork), bucketPath(source))
+		cli.WarnIfHiddenFromS3(s.Err, fork)
 		if _, ok := source.Documents[client.DocumentPolicy]; ok {
 			fmt.Fprintln(s.Out, "The policy of the bucket, with what it denies, does not apply to the fork.")
 		}

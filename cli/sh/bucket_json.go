@@ -23,7 +23,24 @@ type bucketJSON struct {
 	ReplicationConfig *cli.ReplicationJSON `json:"replicationConfig,omitempty"`
 	Link              bool                 `json:"link"`
 	S3                bool                 `json:"s3"` // not in Ozone: S3 clients can use the bucket
+	SourceVolume      string               `json:"sourceVolume,omitempty"`
+	SourceBucket      string               `json:"sourceBucket,omitempty"`
+	S3Name            string               `json:"s3Name,omitempty"` // not in Ozone: set if it differs from Name
 	History           *historyJSON         `json:"history,omitempty"`
+}
+
+// bucketJSONIn shows a bucket with the name that it has in the volume that the user named, which may be s3v.
+func bucketJSONIn(volume string, b client.Bucket) bucketJSON {
+	j := bucketJSONOf(b)
+	if b.LinkSource == "" {
+		return j
+	}
+	if volume == cli.S3Volume {
+		j.VolumeName, j.SourceVolume, j.SourceBucket = volume, b.Volume, b.LinkSource
+	} else {
+		j.Name, j.S3Name = b.LinkSource, b.Name
+	}
+	return j
 }
 
 func bucketJSONOf(b client.Bucket) bucketJSON {

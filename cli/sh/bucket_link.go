@@ -2,38 +2,45 @@ package sh
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// newBucketLinkCommand accepts the links that Ozone's users create to make a bucket available to
-// S3 clients. Here S3 clients can use the bucket anyway.
 func newBucketLinkCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "link <bucket-uri> /s3v/<name>",
-		Short: "Check that S3 clients can use a bucket",
-		Long: `Check that S3 clients can use a bucket under its name. In Ozone this takes a link in the
-volume s3v. Here S3 clients can use the buckets of all volumes, and there are no other links.
+		Short: "Give a bucket a name in S3",
+		Long: `Give a bucket a name in S3, for example because a bucket in another volume has taken its own name
+there. The bucket keeps its name in its volume.
 
-  ozone sh bucket link vol1/bucket1 /s3v/bucket1`,
+A bucket has only one name in S3, so the new name replaces an earlier one. Unlike a link in Ozone,
+/s3v/<name> is the bucket itself: deleting it deletes the bucket.
+
+  ozone sh bucket link prod/logs /s3v/prod-logs`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, from cli.URI, c cli.Cluster, args []string) error {
 			to, err := cli.ParseBucket(args[0])
 			if err != nil {
 				return err
 			}
-			b, err := c.GetBucket(ctx, from.BucketRef(), "")
-			switch {
-			case err != nil:
+			if from.Volume == cli.S3Volume || to.Volume != cli.S3Volume {
+				return ozerr.New(ozerr.NotSupported,
+					"a link can only give a bucket of another volume a name in /%s", cli.S3Volume)
+			}
+			before, err := c.GetBucket(ctx, from.BucketRef(), "")
+			if err != nil {
 				return err
-			case !b.S3:
-				return ozerr.New(ozerr.NotSupported, "S3 clients cannot use %s/%s: "+
-					"its name is not valid in S3, or another volume has a bucket of that name", b.Volume, b.Name)
-			case to.Volume != cli.S3Volume || to.Bucket != b.Name:
-				return ozerr.New(ozerr.NotSupported, "there are no links; S3 clients can use %s/%s as %q",
-					b.Volume, b.Name, b.Name)
+			}
+			if _, err := c.SetBucket(ctx, from.BucketRef(), client.BucketChange{S3Name: to.Bucket}, ""); err != nil {
+				return err
+			}
+			if before.S3 && before.Name != to.Bucket {
+				fmt.Fprintf(s.Err, "In S3 the bucket is now named %s instead of %s. "+
+					"Update the clients and the policies that use the old name.\n", to.Bucket, before.Name)
 			}
 			return nil
 		}),

@@ -87,6 +87,7 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	}
 	fmt.Fprintf(u.s.Out, "Bucket %s is back. For what was deleted or overwritten earlier, run an undo.\n",
 		bucketPath(u.bucket))
+	cli.WarnIfHiddenFromS3(u.s.Err, u.bucket)
 	if _, ok := u.bucket.Documents[client.DocumentPolicy]; ok && u.bucket.Name != deleted.Name {
 		fmt.Fprintln(u.s.Out, "Its policy has the old name, so it neither allows nor denies anything: write it again.")
 	}

@@ -137,7 +137,7 @@ func (u *undo) resolveSnapshot(ctx context.Context) error {
 	if name == "" {
 		return nil
 	}
-	all, err := u.store.ListSnapshots(ctx, refOf(u.bucket))
+	all, err := u.store.ListSnapshots(ctx, u.bucket.Ref())
 	if err != nil || slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }) {
 		return err
 	}

@@ -36,7 +36,7 @@ func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(s.Out, "%s is the owner of %s/%s\n", b.Owner, b.Volume, b.Name)
+				fmt.Fprintf(s.Out, "%s is the owner of %s/%s\n", b.Owner, b.Volume, b.Ref().Bucket)
 			}
 			if window == nil {
 				return nil
@@ -71,7 +71,7 @@ func setWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.Bu
 	}
 	b, err := c.GetBucket(ctx, ref, "")
 	if b.History != nil {
-		fmt.Fprintf(s.Out, "The undo window of %s/%s is %s\n", b.Volume, b.Name, windowText(b.History.Window))
+		fmt.Fprintf(s.Out, "The undo window of %s/%s is %s\n", b.Volume, b.Ref().Bucket, windowText(b.History.Window))
 	}
 	return err
 }

@@ -31,7 +31,7 @@ key was uploaded in parts or encrypted.
 				Name       string            `json:"name"`
 				DataSize   int64             `json:"dataSize"`
 				Checksums  map[string]string `json:"checksums"`
-			}{k.Bucket.Volume, k.Bucket.Name, k.Key, k.Size, sums})
+			}{k.Bucket.Volume, k.Bucket.Ref().Bucket, k.Key, k.Size, sums})
 		}),
 	}
 }

@@ -154,7 +154,12 @@ or between one and now. A renamed key is a deleted and a created one.
 					return cli.Usagef("invalid moment %q: %v", text, err)
 				}
 			}
-			list := cli.NewList(s.Out, asJSON)
+			list := cli.NewList(s.Out, false)
+			if asJSON {
+				if list, err = cli.NewListIn(s.Out, diffJSONOf(a, args)); err != nil {
+					return err
+				}
+			}
 			if err := c.Diff(ctx, a.BucketRef(), moments[0], moments[1], prefix, func(d client.Difference) error {
 				sign, kind := kindOf(d)
 				return list.Add(map[string]string{"diffType": kind, "sourcePath": "./" + d.Key}, sign+"\t./"+d.Key+"\n")
@@ -166,9 +171,30 @@ or between one and now. A renamed key is a deleted and a created one.
 	}
 	f := cmd.Flags()
 	f.StringVar(&prefix, "prefix", "", "only keys that begin with this `prefix`")
-	f.BoolVar(&asJSON, "json", false, "print a JSON array")
+	f.BoolVar(&asJSON, "json", false, "print a JSON object")
 	f.Bool("get-report", false, "has no effect: the differences are always listed at once")
 	return cmd
+}
+
+// diffJSON is Ozone's report of a finished comparison.
+type diffJSON struct {
+	Report struct {
+		Volume string `json:"volumeName"`
+		Bucket string `json:"bucketName"`
+		From   string `json:"fromSnapshot"`
+		To     string `json:"toSnapshot,omitempty"`
+		List   [0]any `json:"diffList"` // filled while it is printed
+	} `json:"snapshotDiffReport"`
+	JobStatus string `json:"jobStatus"`
+}
+
+func diffJSONOf(a cli.URI, moments []string) diffJSON {
+	d := diffJSON{JobStatus: "DONE"}
+	d.Report.Volume, d.Report.Bucket, d.Report.From = a.Volume, a.Bucket, moments[0]
+	if len(moments) > 1 {
+		d.Report.To = moments[1]
+	}
+	return d
 }
 
 // kindOf returns Ozone's sign and name for a difference.

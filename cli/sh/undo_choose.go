@@ -145,7 +145,7 @@ func (u *undo) explainExact(o client.UndoOptions) {
 // hint says what else could be undone, after an undo that has found nothing.
 func (u *undo) hint(ctx context.Context) error {
 	const shown = 3
-	ref, selected := refOf(u.bucket), u.options
+	ref, selected := u.bucket.Ref(), u.options
 	if u.bucket.S3 {
 		ref = client.S3Bucket(u.bucket.Name)
 	}

@@ -16,7 +16,7 @@ import (
 func (u *undo) findUploads(ctx context.Context, plan client.UndoPlan) (found client.KeySample, err error) {
 	o := client.UploadListOptions{Prefix: u.options.Prefix}
 	for {
-		page, err := u.store.ListUploads(ctx, refOf(u.bucket), o)
+		page, err := u.store.ListUploads(ctx, u.bucket.Ref(), o)
 		for _, upload := range page.Uploads {
 			ofUser := u.options.By == "" || u.options.By == upload.CreatedBy
 			if ofUser && plan.At.Index < upload.CreatedIndex && upload.CreatedIndex <= plan.Until.Index {
@@ -35,7 +35,7 @@ func (u *undo) findStaleTargets(ctx context.Context, plan client.UndoPlan) (name
 	if !plan.LostDeletions {
 		return nil, nil
 	}
-	targets, err := u.store.ListTargets(ctx, refOf(u.bucket))
+	targets, err := u.store.ListTargets(ctx, u.bucket.Ref())
 	for _, t := range targets {
 		names = append(names, cli.OneLine(t.URL+"/"+t.Bucket))
 	}

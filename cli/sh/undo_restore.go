@@ -14,7 +14,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
 )
 
 // outcome is what an undo has done, or would do.
@@ -79,7 +78,7 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 	o := u.options
 	o.AcceptIncomplete, o.ByAdministrator = true, true
 	for more := true; more; more = len(o.After) > 0 {
-		plan, err := u.store.PlanUndo(ctx, refOf(u.bucket), o)
+		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
 		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
 			return result
 		}
@@ -123,7 +122,7 @@ func (u *undo) restore(ctx context.Context) *outcome {
 	bar := cli.NewCounter(u.s.Err, -1, "undo "+u.bucket.Name)
 	defer bar.Close()
 	return u.eachPage(ctx, false, func(o *outcome, steps []client.UndoStep) error {
-		done, err := u.store.Restore(ctx, refOf(u.bucket), steps, "")
+		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "")
 		o.before, o.after = cmp.Or(o.before, done.Before), cmp.Or(done.After, o.after)
 		o.by = cmp.Or(o.by, done.By)
 		for i, err := range done.Errs {
@@ -240,13 +239,12 @@ func sample(s client.KeySample) string {
 	return cli.OneLine(s.First) + " and " + counted(s.Count-1, "other")
 }
 
-func refOf(b client.Bucket) client.BucketRef {
-	return client.BucketRef{Volume: b.Volume, Bucket: b.Name}
-}
-
 // bucketPath returns the path of a bucket. Nobody knows the volumes that S3 creates, so it is /s3v/NAME for those.
 func bucketPath(b client.Bucket) string {
-	return "/" + bucketname.PathVolume(b.Volume, b.S3 && strings.HasPrefix(b.Volume, "s3")) + "/" + b.Name
+	if b.S3 && strings.HasPrefix(b.Volume, "s3") {
+		return "/" + cli.S3Volume + "/" + b.Name
+	}
+	return "/" + b.Volume + "/" + b.Ref().Bucket
 }
 
 func keyCount(n uint64) string { return counted(n, "key") }

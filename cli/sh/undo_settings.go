@@ -34,7 +34,7 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
 		return u.nameSettings(ctx)
 	}
-	ref, stays := refOf(u.bucket), u.whySettingsStay()
+	ref, stays := u.bucket.Ref(), u.whySettingsStay()
 	dryRun := o.preview || stays != ""
 	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
 	if err != nil {
@@ -79,7 +79,7 @@ For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and r
 // compareWithDeleted names the settings in which the bucket differs from the deleted one whose objects it is to get.
 // An attacker may have created it, so a difference is an error unless the administrator keeps the settings.
 func (u *undo) compareWithDeleted(ctx context.Context) error {
-	found, err := u.store.UndoSettings(ctx, refOf(u.bucket), u.options, true)
+	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, true)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 
 // settingIncidents returns an incident for each user who has changed settings of the bucket, the latest first.
 func (u *undo) settingIncidents(ctx context.Context) (all []incident, err error) {
-	list, err := u.store.UndoSettings(ctx, refOf(u.bucket), client.UndoOptions{}, true)
+	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, true)
 	for _, user := range slices.Backward(list.GetUsers()) {
 		if first := user.First; cmp.Or(u.options.By, first.User) == first.User {
 			all = append(all, incident{ofSettings: true, Accident: client.Accident{

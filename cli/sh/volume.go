@@ -142,7 +142,7 @@ func deleteBuckets(ctx context.Context, volume string, threads int, c cli.Cluste
 		g, ctx := errgroup.WithContext(ctx)
 		g.SetLimit(threads)
 		for _, b := range page {
-			ref := client.BucketRef{Volume: volume, Bucket: b.Name}
+			ref := b.Ref()
 			g.Go(func() error {
 				if err := checkNoSnapshots(b); err != nil {
 					return err

@@ -16,8 +16,11 @@
 
 x-server: &server
   image: mini-ozone:${MINI_OZONE_TAG:-latest}
+  pull_policy: never # the image is built here, and is in no registry
   user: "1000:1000"
   env_file: docker-config
+  environment: &published
+    OZONE-SITE.XML_mini.published.ip: ${MINI_OZONE_IP:-127.0.0.1}
   restart: unless-stopped
   stop_grace_period: 30s
   # The root file system is read-only, and processes cannot gain privileges: a server
@@ -37,9 +40,12 @@ services:
       dockerfile: compose/Dockerfile
       args: [GO_IMAGE]
     command: [om]
-    environment: {OZONE-SITE.XML_ozone.om.node.id: om1}
+    environment:
+      <<: *published
+      OZONE-SITE.XML_ozone.om.node.id: om1
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874"]
-    volumes: ["om1-data:/data"]
+    working_dir: /root
+    volumes: ["om1-data:/data", "home:/root", "tmp:/tmp"]
     healthcheck: &health
       test: [CMD, om, healthcheck]
       interval: 3s
@@ -50,18 +56,24 @@ services:
   om2:
     <<: *server
     command: [om]
-    environment: {OZONE-SITE.XML_ozone.om.node.id: om2}
+    environment:
+      <<: *published
+      OZONE-SITE.XML_ozone.om.node.id: om2
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9875:9874"]
-    volumes: ["om2-data:/data"]
+    working_dir: /root
+    volumes: ["om2-data:/data", "home:/root", "tmp:/tmp"]
     healthcheck:
       <<: *health
 
   om3:
     <<: *server
     command: [om]
-    environment: {OZONE-SITE.XML_ozone.om.node.id: om3}
+    environment:
+      <<: *published
+      OZONE-SITE.XML_ozone.om.node.id: om3
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9876:9874"]
-    volumes: ["om3-data:/data"]
+    working_dir: /root
+    volumes: ["om3-data:/data", "home:/root", "tmp:/tmp"]
     healthcheck:
       <<: *health
 
@@ -83,6 +95,7 @@ services:
     # The cluster key of server-side encryption (SSE-S3), the same for both gateways. The
     # default key is public: see ozones3.
     environment: &gateway
+      <<: *published
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4=}
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9878:9878"]
     tmpfs: [/tmp, /data]
@@ -105,3 +118,6 @@ volumes:
   om2-data:
   om3-data:
   datanode-data:
+  # For the files of those who run `ozone` in an om container. `docker cp` cannot reach a tmpfs.
+  home:
+  tmp:

@@ -13,6 +13,7 @@
 
 x-server: &server
   image: mini-ozone:${MINI_OZONE_TAG:-latest}
+  pull_policy: never # the image is built here, and is in no registry
   user: "1000:1000"
   env_file: docker-config
   restart: unless-stopped
@@ -34,8 +35,9 @@ services:
       dockerfile: compose/Dockerfile
       args: [GO_IMAGE]
     command: [om]
-    ports: ["9862:9862", "9874:9874"]
-    volumes: ["om-data:/data", "keys:/keys"]
+    ports: ["9874:9874"]
+    working_dir: /root
+    volumes: ["om-data:/data", "keys:/keys", "home:/root", "tmp:/tmp"]
     healthcheck: &health
       test: [CMD, om, healthcheck]
       interval: 3s
@@ -80,3 +82,6 @@ volumes:
   om-data:
   datanode-data:
   keys:
+  # For the files of those who run `ozone` in an om container. `docker cp` cannot reach a tmpfs.
+  home:
+  tmp:

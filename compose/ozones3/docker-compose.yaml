@@ -6,15 +6,18 @@
 #   docker-compose down                           stops; data is kept in the volumes
 #   docker-compose down --volumes                 stops and deletes all data
 #
-# S3 at http://localhost:9878, om at localhost:9862 (rpc) and http://localhost:9874.
+# S3 at http://localhost:9878, om's pages at http://localhost:9874.
 # Works with docker-compose 1.29 and with `docker compose` v2.
 #
 # Any access key works, so only this machine can reach the ports. MINI_OZONE_IP=0.0.0.0 opens them to all.
 
 x-server: &server
   image: mini-ozone:${MINI_OZONE_TAG:-latest}
+  pull_policy: never # the image is built here, and is in no registry
   user: "1000:1000"
   env_file: docker-config
+  environment: &published
+    OZONE-SITE.XML_mini.published.ip: ${MINI_OZONE_IP:-127.0.0.1}
   restart: unless-stopped
   stop_grace_period: 30s
   # The root file system is read-only, and processes cannot gain privileges: a server
@@ -34,8 +37,9 @@ services:
       dockerfile: compose/Dockerfile
       args: [GO_IMAGE]
     command: [om]
-    ports: ["${MINI_OZONE_IP:-127.0.0.1}:9862:9862", "${MINI_OZONE_IP:-127.0.0.1}:9874:9874"]
-    volumes: ["om-data:/data"]
+    ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874"]
+    working_dir: /root
+    volumes: ["om-data:/data", "home:/root", "tmp:/tmp"]
     healthcheck: &health
       test: [CMD, om, healthcheck]
       interval: 3s
@@ -66,6 +70,7 @@ services:
     #   export OZONE_SSE_KEYS=k1:$(openssl rand -base64 32)
     # Keep it: without the key, encrypted objects are lost. See docs/encryption.md.
     environment:
+      <<: *published
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4=}
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9878:9878", "${MINI_OZONE_IP:-127.0.0.1}:19878:19878"]
     tmpfs: [/tmp, /data]
@@ -79,3 +84,6 @@ services:
 volumes:
   om-data:
   datanode-data:
+  # For the files of those who run `ozone` in an om container. `docker cp` cannot reach a tmpfs.
+  home:
+  tmp:

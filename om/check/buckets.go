@@ -70,7 +70,7 @@ func (p *pass) bucket(row, value []byte) error {
 		p.invalid(name(), "a bucket is in the row %q", row)
 	}
 	if b.S3 {
-		p.expectRow(rowKey(s3NameTable, []byte(b.Name)), []byte(b.Volume), name, row)
+		p.expectRow(rowKey(s3NameTable, []byte(b.S3Name())), b.S3Target(), name, row)
 	}
 	volume := rowKey(volumeTable, []byte(b.Volume))
 	if p.tally(volume, amount{objects: 1}); p.rows.StoredRow(volume) == nil {

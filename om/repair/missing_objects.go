@@ -276,7 +276,7 @@ func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missin
 		last = o.Row
 		page.Objects = append(page.Objects, &ompb.MissingObject{
 			Volume:    o.Bucket.Volume,
-			Bucket:    o.Bucket.Name,
+			Bucket:    o.Bucket.S3Name(),
 			Key:       o.Key.Key,
 			VersionId: o.Key.VersionId,
 			Size:      o.Key.Size,

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -35,7 +34,7 @@ func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.Bu
 		if !ok {
 			return nil, ozerr.New(ozerr.BucketNotFound, "bucket %s does not exist", name)
 		}
-		volume = string(v)
+		volume, name = ompb.ParseS3Target(name, v)
 	}
 	b := c.sharedBucketRow(volume, name)
 	if b == nil {
@@ -78,7 +77,7 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 	}
 	owner := cmp.Or(r.Owner, c.req.User)
 	if there := c.bucketWithName(r); there != nil {
-		if r.S3 && there.Owner == owner {
+		if r.S3 && there.Owner == owner && there.S3 && there.S3Name() == r.Bucket {
 			return bucketResponse(there), ozerr.New(ozerr.BucketAlreadyOwned, "bucket %s is already yours", r.Bucket)
 		}
 		return nil, ozerr.New(ozerr.BucketAlreadyExists, "bucket %s already exists", r.Bucket)
@@ -114,7 +113,7 @@ func (c *call) volumeFor(r *ompb.CreateBucket, owner string) (*ompb.VolumeInfo, 
 // addBucket stores a new or undeleted bucket in its volume.
 func (c *call) addBucket(v *ompb.VolumeInfo, b *ompb.BucketInfo) {
 	if b.S3 {
-		table.S3Names.Put(c.tx, []byte(b.Name), []byte(b.Volume))
+		table.S3Names.Put(c.tx, []byte(b.S3Name()), b.S3Target())
 	}
 	c.putBucket(b)
 	c.countBuckets(v, 1)
@@ -159,7 +158,7 @@ func checkScheme(scheme string) error {
 func (c *call) bucketWithName(r *ompb.CreateBucket) *ompb.BucketInfo {
 	if r.S3 {
 		if v, ok := table.S3Names.Get(c.tx, []byte(r.Bucket)); ok {
-			return c.bucketRow(string(v), r.Bucket)
+			return c.bucketRow(ompb.ParseS3Target(r.Bucket, v))
 		}
 	}
 	return c.bucketRow(r.Volume, r.Bucket)
@@ -169,6 +168,29 @@ func (c *call) bucketWithName(r *ompb.CreateBucket) *ompb.BucketInfo {
 // under the same name.
 func (c *call) s3NameAvailable(name string) bool {
 	return bucketname.ValidS3(name) && !table.S3Names.Has(c.tx, []byte(name))
+}
+
+// setS3Name gives a bucket a name in S3, in place of the one that it had there.
+func (c *call) setS3Name(b *ompb.BucketInfo, name string) error {
+	switch {
+	case b.S3 && b.S3Name() == name:
+		return nil
+	case !bucketname.ValidS3(name):
+		return ozerr.New(ozerr.InvalidBucketName, "%.80q is not a valid name for an S3 bucket", name)
+	case !c.s3NameAvailable(name):
+		return ozerr.New(ozerr.BucketAlreadyExists, "another bucket has the name %s in S3", name)
+	case b.Documents["policy"] != 0: // what the policy denies would no longer be denied
+		return ozerr.New(ozerr.InvalidBucketState,
+			"the policy of the bucket refers to the name %s: delete the policy first", b.S3Name())
+	case b.S3:
+		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
+	}
+	b.S3, b.Link = true, name
+	if name == b.Name {
+		b.Link = ""
+	}
+	table.S3Names.Put(c.tx, []byte(name), b.S3Target())
+	return nil
 }
 
 func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Response, error) {
@@ -193,7 +215,7 @@ func (c *call) deleteBucket(b *ompb.BucketInfo, _ *ompb.DeleteBucket) (*ompb.Res
 		return nil, err
 	}
 	if b.S3 {
-		table.S3Names.Delete(c.tx, []byte(b.Name))
+		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
 	}
 	c.removeTargets(b)
 	c.keepDeleted(b)
@@ -248,15 +270,15 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 const maxLookedUp = 1100
 
 // s3Buckets calls add for the buckets of S3 that r may want, in order of their names, until it returns false. If few of
-// them belong to the owner, it searches the bytes of all rows, which is twenty times faster than looking each up.
+// them belong to the owner, it searches the bytes of all rows, which is much faster than looking each up.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 	n, rest := 0, ""
-	for name, volume := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {
+	for name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {
 		if n++; n > maxLookedUp {
 			rest = string(name)
 			break
 		}
-		if !add(c.bucketRow(string(volume), string(name))) {
+		if !add(c.bucketRow(ompb.ParseS3Target(string(name), target))) {
 			return
 		}
 	}
@@ -264,17 +286,15 @@ func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 		return
 	}
 	field, _ := proto.Marshal(&ompb.BucketInfo{Owner: r.Owner}) // after an error, all rows match
-	var found []string
+	owned := map[string]bool{}
 	for key, row := range table.Buckets.Raw.Scan(c.tx, nil, nil) {
-		if volume, name, _ := bytes.Cut(key, []byte{0}); bytes.Contains(row, field) && string(name) >= rest &&
-			bytes.HasPrefix(name, []byte(r.Prefix)) {
-			found = append(found, string(name)+"\x00"+string(volume))
+		if bytes.Contains(row, field) {
+			owned[string(key)] = true
 		}
 	}
-	slices.Sort(found)
-	for _, both := range found {
-		name, volume, _ := strings.Cut(both, "\x00")
-		if b := c.bucketRow(volume, name); b.GetS3() && !add(b) {
+	for s3Name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(rest)) {
+		volume, name := ompb.ParseS3Target(string(s3Name), target)
+		if owned[string(table.BucketKey(volume, name))] && !add(c.bucketRow(volume, name)) {
 			return
 		}
 	}

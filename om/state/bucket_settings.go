@@ -63,6 +63,8 @@ func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 	case *ompb.SetBucket_ReplicationConfig:
 		b.Replication, b.Scheme = change.ReplicationConfig.GetReplication(), change.ReplicationConfig.GetScheme()
 		return errors.Join(checkReplication(b.Replication), checkScheme(b.Scheme))
+	case *ompb.SetBucket_S3Name:
+		return c.setS3Name(b, change.S3Name)
 	case *ompb.SetBucket_Owner:
 		if change.Owner == "" {
 			return ozerr.New(ozerr.InvalidArgument, "a bucket needs an owner")

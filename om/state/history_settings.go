@@ -90,7 +90,7 @@ func (c *call) setWindow(b *ompb.BucketInfo, ns int64, protect bool) error {
 
 // BucketPath returns the name of a bucket in commands, such as /s3v/photos.
 func BucketPath(b *ompb.BucketInfo) string {
-	return "/" + bucketname.PathVolume(b.Volume, b.S3) + "/" + b.Name
+	return "/" + bucketname.PathVolume(b.Volume, b.S3) + "/" + b.S3Name()
 }
 
 // historyInfo describes the history of a bucket for a response.

@@ -36,7 +36,7 @@ func (c *call) mend(r *ompb.Mend) (*ompb.Response, error) {
 	}
 	for _, row := range r.S3Buckets {
 		if b := table.Buckets.Get(c.tx, row); b.GetS3() {
-			table.S3Names.Put(c.tx, []byte(b.Name), []byte(b.Volume))
+			table.S3Names.Put(c.tx, []byte(b.S3Name()), b.S3Target())
 		}
 	}
 	for _, m := range r.Counters {

@@ -49,7 +49,7 @@ func (c *call) event(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) *ompb.Ev
 		Index:         c.index,
 		Event:         event,
 		Volume:        b.Volume,
-		Bucket:        b.Name,
+		Bucket:        b.S3Name(),
 		BucketId:      b.Id,
 		BucketOwner:   b.Owner,
 		Key:           k.Key,

@@ -70,8 +70,11 @@ func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, e
 	// A new user with the name of a deleted one must not get that user's data.
 	since := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
 	for _, h := range table.Histories.Scan(c.tx, nil, append(table.U64(r.AfterId), 0)) {
-		b := h.Deleted
-		if b == nil || cmp.Or(r.Volume, b.Volume) != b.Volume || cmp.Or(r.Bucket, b.Name) != b.Name ||
+		b, name := h.Deleted, h.Deleted.GetName()
+		if r.Volume == "" {
+			name = b.S3Name()
+		}
+		if b == nil || cmp.Or(r.Volume, b.Volume) != b.Volume || cmp.Or(r.Bucket, name) != name ||
 			cmp.Or(r.Owner, b.Owner) != b.Owner || h.DeletedNs < since {
 			continue
 		}
@@ -89,18 +92,22 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.Name, b.ModifiedNs = cmp.Or(r.Name, b.Name), c.now()
-	create := &ompb.CreateBucket{Volume: b.Volume, Bucket: b.Name, S3: b.S3}
+	if r.Name != "" {
+		b.Name, b.Link = r.Name, ""
+	}
+	b.ModifiedNs = c.now()
+	create := &ompb.CreateBucket{Volume: b.Volume, Bucket: b.Name, S3: b.S3 && b.Link == ""}
 	if err := c.checkCreateBucket(create); err != nil {
 		return nil, err
 	}
-	if c.bucketWithName(create) != nil {
+	if c.bucketWithName(create) != nil || (b.Link != "" && !c.s3NameAvailable(b.Link)) {
 		return nil, ozerr.New(ozerr.BucketAlreadyExists, "bucket %s exists again: choose another name", b.Name)
 	}
 	v, err := c.volumeFor(create, b.Owner)
 	if err != nil {
 		return nil, err
 	}
+	b.S3 = b.S3 || c.s3NameAvailable(b.Name)
 	c.addBucket(v, b)
 	b.History = c.historyInfo(b)
 	h := c.history(b)

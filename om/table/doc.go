@@ -13,7 +13,7 @@
 //	table       row key                                    value
 //	'v' volume  volume                                     VolumeInfo
 //	'b' bucket  volume 0x00 bucket                         BucketInfo
-//	's' s3name  bucket                                     volume name
+//	's' s3name  name in S3                                 volume, or volume/bucket if the names differ
 //	'k' key     bucket u64, raw key bytes                  key row (below) of the current version
 //	'w' versn   bucket u64, esc(key), ^order 16 B          key row of a noncurrent version or a delete marker
 //	'z' marker  bucket u64, raw key bytes                  order 16 B of the newest version, if it is a delete marker

@@ -3819,7 +3819,8 @@ type BucketInfo struct {
 	ModifiedNs         int64                  `protobuf:"varint,6,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
 	Replication        string                 `protobuf:"bytes,7,opt,name=replication,proto3" json:"replication,omitempty"`
 	Location           string                 `protobuf:"bytes,8,opt,name=location,proto3" json:"location,omitempty"`
-	S3                 bool                   `protobuf:"varint,9,opt,name=s3,proto3" json:"s3,omitempty"`                                                               // reachable through S3 under this name
+	S3                 bool                   `protobuf:"varint,9,opt,name=s3,proto3" json:"s3,omitempty"`                                                               // reachable through S3
+	Link               string                 `protobuf:"bytes,950,opt,name=link,proto3" json:"link,omitempty"`                                                          // the name in S3, if it differs from `name`
 	Versioning         string                 `protobuf:"bytes,10,opt,name=versioning,proto3" json:"versioning,omitempty"`                                               // "" (never), "Enabled", "Suspended"
 	ObjectLock         *ObjectLock            `protobuf:"bytes,11,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`                             // unset: off
 	ObjectOwnership    string                 `protobuf:"bytes,12,opt,name=object_ownership,json=objectOwnership,proto3" json:"object_ownership,omitempty"`              // BucketOwnerEnforced, BucketOwnerPreferred, ObjectWriter; "": not set
@@ -3932,6 +3933,13 @@ func (x *BucketInfo) GetS3() bool {
 		return x.S3
 	}
 	return false
+}
+
+func (x *BucketInfo) GetLink() string {
+	if x != nil {
+		return x.Link
+	}
+	return ""
 }
 
 func (x *BucketInfo) GetVersioning() string {
@@ -4630,6 +4638,7 @@ type SetBucket struct {
 	//	*SetBucket_ReplicationConfig
 	//	*SetBucket_UndoWindowNs
 	//	*SetBucket_SnapshotSchedule
+	//	*SetBucket_S3Name
 	Change isSetBucket_Change `protobuf_oneof:"change"`
 	// Refuse a shorter undo window, and a schedule that deletes snapshots earlier.
 	ProtectHistory bool `protobuf:"varint,420,opt,name=protect_history,json=protectHistory,proto3" json:"protect_history,omitempty"`
@@ -4814,6 +4823,15 @@ func (x *SetBucket) GetSnapshotSchedule() *SnapshotSchedule {
 	return nil
 }
 
+func (x *SetBucket) GetS3Name() string {
+	if x != nil {
+		if x, ok := x.Change.(*SetBucket_S3Name); ok {
+			return x.S3Name
+		}
+	}
+	return ""
+}
+
 func (x *SetBucket) GetProtectHistory() bool {
 	if x != nil {
 		return x.ProtectHistory
@@ -4881,6 +4899,10 @@ type SetBucket_SnapshotSchedule struct {
 	SnapshotSchedule *SnapshotSchedule `protobuf:"bytes,221,opt,name=snapshot_schedule,json=snapshotSchedule,proto3,oneof"`
 }
 
+type SetBucket_S3Name struct {
+	S3Name string `protobuf:"bytes,950,opt,name=s3_name,json=s3Name,proto3,oneof"` // replaces the name that the bucket has in S3, if it has one
+}
+
 func (*SetBucket_Versioning) isSetBucket_Change() {}
 
 func (*SetBucket_ObjectLock) isSetBucket_Change() {}
@@ -4908,6 +4930,8 @@ func (*SetBucket_ReplicationConfig) isSetBucket_Change() {}
 func (*SetBucket_UndoWindowNs) isSetBucket_Change() {}
 
 func (*SetBucket_SnapshotSchedule) isSetBucket_Change() {}
+
+func (*SetBucket_S3Name) isSetBucket_Change() {}
 
 // ReplicationConfig says how the data of a bucket are stored. The scheme applies to existing data too.
 type ReplicationConfig struct {
@@ -20434,7 +20458,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x84\a\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x99\a\n" +
 	"\n" +
 	"BucketInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
@@ -20447,7 +20471,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"modifiedNs\x12 \n" +
 	"\vreplication\x18\a \x01(\tR\vreplication\x12\x1a\n" +
 	"\blocation\x18\b \x01(\tR\blocation\x12\x0e\n" +
-	"\x02s3\x18\t \x01(\bR\x02s3\x12\x1e\n" +
+	"\x02s3\x18\t \x01(\bR\x02s3\x12\x13\n" +
+	"\x04link\x18\xb6\a \x01(\tR\x04link\x12\x1e\n" +
 	"\n" +
 	"versioning\x18\n" +
 	" \x01(\tR\n" +
@@ -20516,7 +20541,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x03uri\x18\x02 \x01(\tR\x03uri\x12\x1e\n" +
 	"\n" +
 	"permission\x18\x03 \x01(\tR\n" +
-	"permission\"\xd4\x06\n" +
+	"permission\"\xf0\x06\n" +
 	"\tSetBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12 \n" +
@@ -20539,7 +20564,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05owner\x18\x11 \x01(\tH\x00R\x05owner\x12M\n" +
 	"\x12replication_config\x18\xc8\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigH\x00R\x11replicationConfig\x12'\n" +
 	"\x0eundo_window_ns\x18\xdc\x01 \x01(\x03H\x00R\fundoWindowNs\x12J\n" +
-	"\x11snapshot_schedule\x18\xdd\x01 \x01(\v2\x1a.ozone.om.SnapshotScheduleH\x00R\x10snapshotSchedule\x12(\n" +
+	"\x11snapshot_schedule\x18\xdd\x01 \x01(\v2\x1a.ozone.om.SnapshotScheduleH\x00R\x10snapshotSchedule\x12\x1a\n" +
+	"\as3_name\x18\xb6\a \x01(\tH\x00R\x06s3Name\x12(\n" +
 	"\x0fprotect_history\x18\xa4\x03 \x01(\bR\x0eprotectHistoryB\b\n" +
 	"\x06change\"M\n" +
 	"\x11ReplicationConfig\x12 \n" +
@@ -22921,6 +22947,7 @@ func file_ompb_om_proto_init() {
 		(*SetBucket_ReplicationConfig)(nil),
 		(*SetBucket_UndoWindowNs)(nil),
 		(*SetBucket_SnapshotSchedule)(nil),
+		(*SetBucket_S3Name)(nil),
 	}
 	file_ompb_om_proto_msgTypes[26].OneofWrappers = []any{
 		(*ChangeTargets_Address)(nil),

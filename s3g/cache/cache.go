@@ -63,7 +63,7 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 	if have, ok := d.parsed.Get(b.ID); ok && have.index == index {
 		return have.value, true, nil
 	}
-	doc, err := d.buckets.GetBucketDocument(ctx, client.BucketRef{Volume: b.Volume, Bucket: b.Name}, d.kind, "")
+	doc, err := d.buckets.GetBucketDocument(ctx, b.Ref(), d.kind, "")
 	if errors.Is(err, ozerr.DocumentNotFound) { // removed since b was read
 		return value, false, nil
 	}

@@ -80,7 +80,7 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 	if err != nil {
 		return err
 	}
-	here := client.KeyRef{BucketRef: client.BucketRef{Volume: source.Volume, Bucket: source.Name}, Key: key}
+	here := client.KeyRef{BucketRef: source.Ref(), Key: key}
 	_, notHere := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
 	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
 		return err

@@ -105,7 +105,7 @@ func dataUsage(c *call) (any, error) {
 	}
 	usages := map[string]any{}
 	for _, b := range buckets {
-		u, err := c.Store.Usage(c.ctx, client.UsageScope{Bucket: client.BucketRef{Volume: b.Volume, Bucket: b.Name}})
+		u, err := c.Store.Usage(c.ctx, client.UsageScope{Bucket: b.Ref()})
 		if err != nil && !errors.Is(err, ozerr.BucketNotFound) { // deleted since it was listed
 			return nil, err
 		}
