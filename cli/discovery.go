@@ -45,8 +45,8 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	settings := map[string]string{OMAddressKey: stores[chosen].OM}
 	if key := stores[chosen].AdminKey; key != "" && !c.IsSet("ozone.admin.key.file") {
 		if stores[chosen].KeyLost {
-			return nil, ozerr.New(ozerr.Unavailable, "the server runs, but none of its disks has its admin key, "+
-				"such as %s: mount the disks again; the log of the server says why they were lost", key)
+			return nil, ozerr.New(ozerr.Unavailable, "the server runs, but no disk has an intact copy of its admin "+
+				"key, such as %s: mount lost disks again, or put a good copy of the key there", key)
 		}
 		settings["ozone.admin.key.file"] = key
 	}

@@ -30,7 +30,7 @@ type Store struct {
 	Spares []string `json:"spares,omitempty"`
 	// AdminKeyChecksum is the KeyChecksum of the admin key that the store uses.
 	AdminKeyChecksum string `json:"adminKeyChecksum,omitempty"`
-	// KeyLost is set by Find if the store has several disks, and the admin key can be read from none of them.
+	// KeyLost is set by Find if every copy of the admin key is known to be missing or damaged.
 	KeyLost bool `json:"-"`
 }
 
@@ -122,7 +122,7 @@ func read(name string) (s Store, ok bool) {
 		return s, false
 	}
 	err = json.NewDecoder(f).Decode(&s)
-	if len(s.Spares) > 0 {
+	if s.AdminKey != "" && s.AdminKeyChecksum != "" {
 		s.chooseKey()
 	}
 	return s, err == nil
@@ -130,17 +130,20 @@ func read(name string) (s Store, ok bool) {
 
 // chooseKey sets AdminKey to the first intact copy of the key.
 func (s *Store) chooseKey() {
+	allAnswered := true
 	for _, path := range append([]string{s.AdminKey}, s.Spares...) {
-		if holdsKey(path, s.AdminKeyChecksum) {
+		holds, answered := holdsKey(path, s.AdminKeyChecksum)
+		if holds {
 			s.AdminKey = path
 			return
 		}
+		allAnswered = allAnswered && answered
 	}
-	s.KeyLost = true
+	s.KeyLost = allAnswered
 }
 
 // holdsKey reports whether the key with the checksum can be read from a file within a second. Its disk may hang.
-func holdsKey(path, checksum string) bool {
+func holdsKey(path, checksum string) (holds, answered bool) {
 	done := make(chan bool, 1)
 	go func() { // ends when the disk answers
 		key, err := keyfile.Load(path)
@@ -148,9 +151,9 @@ func holdsKey(path, checksum string) bool {
 	}()
 	select {
 	case holds := <-done:
-		return holds
+		return holds, true
 	case <-time.After(time.Second):
-		return false
+		return false, false
 	}
 }
 

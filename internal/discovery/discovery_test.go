@@ -75,7 +75,7 @@ func TestFindIgnores(t *testing.T) {
 
 func TestKeyIsLostWithAllDisks(t *testing.T) {
 	dirs := []string{t.TempDir()}
-	withdraw, err := Announce(dirs, Store{AdminKey: dirs[0] + "/1/admin.key", Spares: []string{dirs[0] + "/2/admin.key"}})
+	withdraw, err := Announce(dirs, Store{AdminKeyChecksum: "1", AdminKey: dirs[0] + "/1/admin.key", Spares: []string{dirs[0] + "/2/admin.key"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -138,3 +138,20 @@ func TestScrubFindsAFolderThatWasReplacedByItsCopy(t *testing.T) {
 	}
 	wantScrubWarning(t, n)
 }
+
+func TestScrubFindsDamageAfterTheCheckpoint(t *testing.T) {
+	n, cfg := checkpointedNode(t)
+	defer n.Close()
+	harm(t, filepath.Join(cfg.Dir, "table/*.mem"), "recent")
+	wantScrubWarning(t, n)
+}
+
+func TestScrubRestoresDeletedVotes(t *testing.T) {
+	n, cfg := checkpointedNode(t)
+	harm(t, filepath.Join(cfg.Dir, "log/votes"), "remove")
+	if damage, err := n.Scrub(); err != nil || len(damage) != 1 || damage[0].Severity != ompb.Finding_NOTE {
+		t.Errorf("%v, %v", damage, err)
+	}
+	closeNode(t, n)
+	closeNode(t, openOne(t, cfg))
+}

@@ -179,12 +179,19 @@ func (v *votes) write(b ballot) error {
 func (v *votes) scrub() (repaired bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	want, errEncode := v.now.encode()
-	has, err := uncached.ReadFile(v.path)
-	if err = errors.Join(errEncode, err); err != nil || bytes.HasPrefix(has, append(want, want...)) {
+	want, err := v.now.encode()
+	has, _ := uncached.ReadFile(v.path) // a file that is missing or unreadable differs too
+	if err != nil || bytes.HasPrefix(has, append(want, want...)) {
 		return false, err
 	}
-	return true, v.write(v.now)
+	// The open file may have lost its name. If the new one cannot be opened, no further vote is stored or sent.
+	err = replaceVotes(v.path, v.now)
+	_ = v.file.Close() // every write was synced
+	file, openErr := os.OpenFile(v.path, os.O_RDWR, 0)
+	if openErr == nil {
+		v.file = file
+	}
+	return true, errors.Join(err, openErr)
 }
 
 // Set returns when the value is durable.

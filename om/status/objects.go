@@ -20,6 +20,10 @@ func missingObjects(f *Facts) *ompb.Problem {
 	}
 	advice := f.bringBack() + " If the disks are lost, restore the objects from a copy or delete them; " +
 		`"ozone admin container report" lists all of them.`
+	if len(f.Working()) == len(f.Datanodes) {
+		advice = "Restore the objects from a copy, or delete them. If a disk was taken away, bring it back instead. " +
+			`"ozone admin container report" lists all of the objects.`
+	}
 	if f.Backup.GetLacking() {
 		advice += " If the restore has met damaged files, put good copies of them into the backup (docs/limits.md)."
 	}

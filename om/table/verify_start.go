@@ -26,8 +26,11 @@ func (db *DB) VerifyStart() error {
 	db.barrier.Lock()
 	defer db.barrier.Unlock()
 	db.mu.Lock()
-	durable := db.durable
+	applied, durable, write := db.applied, db.durable, db.behind
 	db.mu.Unlock()
+	if err := write.wait(); err != nil {
+		return err
+	}
 	stored, err := readCheckpoint(db.dir)
 	if err == nil && stored.index < durable.index {
 		err = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d", db.dir, stored.index, durable.index)
@@ -37,7 +40,7 @@ func (db *DB) VerifyStart() error {
 	_, manifestErr := readManifest(db.dir, Options{})
 	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
 	return cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, db.trackManifest(),
-		db.verifyLogs(durable.index))
+		db.verifyLogs(applied.index)) // the next checkpoint will rely on all that is applied
 }
 
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
@@ -68,7 +71,7 @@ func (db *DB) verifyLogs(index uint64) error {
 	}
 	inTable := func(t badger.TableInfo) bool { return t.MaxVersion >= index }
 	if reached < index && !slices.ContainsFunc(db.b.Tables(), inTable) {
-		return fmt.Errorf("the write-ahead files in %s end before the checkpoint at entry %d", db.dir, index)
+		return fmt.Errorf("the write-ahead files in %s end before entry %d", db.dir, index)
 	}
 	return nil
 }
