@@ -2,11 +2,13 @@ package local
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/local/disks"
 )
 
@@ -35,5 +37,37 @@ func TestOKToPullADisk(t *testing.T) {
 	}
 	if allowed(others[0].ID) {
 		t.Error("a second disk of three may be pulled")
+	}
+}
+
+// mayPull reports whether ok-to-stop allows a disk to be pulled.
+func (m *machine) mayPull(n int) bool {
+	members := m.disks.members()
+	at := slices.IndexFunc(members, func(d disks.Info) bool { return d.Path == m.disk(n) })
+	answer, err := m.client.OKToStop(m.t.Context(), members[at].ID)
+	return err == nil && answer.OK
+}
+
+// As soon as the second disk may be pulled, the first one must have a good copy again.
+func TestLastGoodCopyMayNotBePulled(t *testing.T) {
+	for name, damage := range map[string]func(m *machine, path string, payload int64){
+		"deleted":   func(m *machine, path string, _ int64) { m.must(os.Remove(path)) },
+		"truncated": func(m *machine, path string, payload int64) { m.must(os.Truncate(path, payload)) },
+		"found before a restart": func(m *machine, path string, payload int64) {
+			m.must(flipBit(path, payload))
+			runCheck(m.t, m.Cluster, client.CheckOptions{ReadData: true})
+			m.must(m.Close())
+			m.Cluster = start(m.t, m.o)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t, 2, nil)
+			eventually(t, "a disk may be pulled", func() bool { return m.mayPull(2) })
+			path, payload := logWith(t, m.disk(1), content(0))
+			awaitMark(t, path)
+			damage(m, path, payload)
+			eventually(t, "the copy is repaired", func() bool { return m.mayPull(2) })
+			logWith(t, m.disk(1), content(0))
+		})
 	}
 }

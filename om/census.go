@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/safety"
@@ -69,7 +71,7 @@ func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckS
 	return &ompb.Response{Result: &ompb.Response_StopAnswer{StopAnswer: answer}}, err
 }
 
-// takeCensus asks all oms and datanodes, and then counts the copies. With write, the datanodes test their disks.
+// takeCensus asks all oms and datanodes, and then counts the copies. With write, all of them test their disks.
 func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 	write bool) (c *safety.Census, oms []membership.Standing, err error) {
 	nodes := t.nodes.All()
@@ -80,8 +82,10 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 			c.Servers[i] = s.probeDatanode(ctx, n.Node, &dnpb.ProbeRequest{Node: n.Node.Id, Term: t.term, Write: write})
 		})
 	}
-	oms = s.member.Standings(ctx)
-	asking.Wait()
+	oms, logged, err := s.probeOMs(ctx, t, write)
+	if asking.Wait(); err != nil {
+		return nil, nil, err
+	}
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, nil, err
 	} else if s.currentTerm() != t {
@@ -95,7 +99,7 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 		return nil, nil, err
 	}
 	c.Services = append(c.Services, s.writeService(c.Servers))
-	s.countOMs(c, oms, t.term)
+	s.countOMs(c, oms, t.term, logged)
 	if s.cfg.DiskSet != nil {
 		set, err := s.cfg.DiskSet()
 		if err != nil {
@@ -104,6 +108,26 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 		c.UseDisks(set)
 	}
 	return c, oms, nil
+}
+
+// probeOMs asks the oms. With write, it first logs an empty change and gives the followers time to apply it, because an
+// idle om does not notice that its disk has failed. logged is the index that an om with a working disk has reached.
+func (s *Server) probeOMs(ctx context.Context, t *leaderState,
+	write bool) (oms []membership.Standing, logged uint64, err error) {
+	if write && len(s.node.Roles()) > 1 {
+		if _, err := s.node.Change(ctx, ompb.New(&ompb.ReleaseBlocks{})); err != nil {
+			return nil, 0, err
+		}
+		logged = s.node.Applied()
+	}
+	behind := func(m membership.Standing) bool { return keepsUp(m, t.term) && m.Info.Applied < logged }
+	for began := time.Now(); ; {
+		oms = s.member.Standings(ctx)
+		waits := slices.ContainsFunc(oms, behind) && time.Since(began) < writeProbeTimeout
+		if !waits || !ticks.Sleep(ctx, 50*time.Millisecond) {
+			return oms, logged, nil
+		}
+	}
 }
 
 // probeDatanode describes a datanode. It is good only if it reports now, because its last heartbeat may be from just
@@ -177,7 +201,7 @@ func (s *Server) writeService(datanodes []safety.Server) safety.Service {
 }
 
 // countOMs adds the oms. An entry of the log may be on no more than a majority, so the metadata needs a majority.
-func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term uint64) {
+func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, logged uint64) {
 	voters := 0
 	for _, m := range oms {
 		address := s.withAddress(m.Role).RPCAddress
@@ -191,7 +215,7 @@ func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term uint
 		if place != nil {
 			server.Disks = []safety.Disk{{Path: place.Directory, Device: place.Device}}
 		}
-		if m.ID == s.cfg.ID || keepsUp(m, term) {
+		if m.ID == s.cfg.ID || (keepsUp(m, term) && m.Info.Applied >= logged) {
 			server.Condition = safety.Good
 		}
 		if m.Voter {

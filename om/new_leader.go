@@ -141,6 +141,7 @@ func (s *Server) loadTerm(t *leaderState) error {
 	return s.node.View(func(tx *table.Txn) error {
 		t.deletionsStopped.Store(table.Check.Get(tx, nil).GetLast().GetDeletionsStopped())
 		t.repair.LoadMissing(tx)
+		t.repair.LoadBadBlocks(tx)
 		for _, n := range table.Nodes.Scan(tx, nil, nil) {
 			t.nodes.Put(n)
 		}

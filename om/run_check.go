@@ -132,6 +132,9 @@ func (s *Server) recordCheck(ctx context.Context, report *ompb.CheckReport) {
 		s.log.Warn().Stringer("severity", f.Severity).Strs("objects", f.Objects).Msg("check: " + f.Text)
 	}
 	s.log.Info().Bool("passed", report.Passed).Uint64("versions", report.Versions).Msg("the store was checked")
+	if t := s.currentTerm(); t != nil {
+		_ = t.repair.SaveBadBlocks(ctx) // the next round of repairs tries again, and logs an error
+	}
 	if _, err := s.node.Change(ctx, ompb.New(&ompb.RecordCheck{Report: short})); err != nil {
 		s.log.Warn().Err(err).Msg("the result of the check could not be recorded")
 	}

@@ -104,24 +104,27 @@ func (c *container) loadCheckpoint() (checkpoint, error) {
 	return cp, err
 }
 
-// repairCheckpoint writes the checkpoint of a closed container again if it is missing or
-// damaged, and reports whether it has done that.
+// repairCheckpoint writes the checkpoint again if it is damaged, or if a closed container lacks it.
+// It reports whether it has done that.
 func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err error) {
 	if err := c.lockAppend(ctx); err != nil {
 		return false, err
 	}
 	defer c.unlockAppend()
 	c.mu.RLock()
-	fine := c.state == dnpb.ContainerState_CLOSED && c.writeErr == nil && !c.stopped
+	state := c.state
+	closed := state == dnpb.ContainerState_CLOSED
+	idle := state == dnpb.ContainerState_OPEN && len(c.pending) == 0 // a checkpoint has no unfinished blocks
+	fine := (closed || idle) && c.writeErr == nil && !c.stopped
 	c.mu.RUnlock()
 	if !fine {
 		return false, nil
 	}
 	_, err = c.loadCheckpoint()
-	if err == nil || (!errors.Is(err, format.ErrInvalid) && !notExist(err)) {
+	if err == nil || (!errors.Is(err, format.ErrInvalid) && !(closed && notExist(err))) {
 		return false, nil // readable, or the disk fails, which other checks will find
 	}
 	c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("replacing a damaged checkpoint")
-	err = c.checkpoint(ctx, dnpb.ContainerState_CLOSED)
+	err = c.checkpoint(ctx, state)
 	return err == nil, err
 }

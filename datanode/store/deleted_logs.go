@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,14 +48,17 @@ func (c *container) checkLength() error {
 	return nil
 }
 
-// markDeleted makes all containers of a disk unhealthy whose logs have lost their names, because one seldom goes alone.
+// markDeleted makes all containers of a disk unhealthy whose logs have lost their names or their ends.
 // They take no new blocks then, and a repair copies the old ones from the open file to a new log.
 func (s *Set) markDeleted(ctx context.Context, d *disk) error {
 	if err := d.checkMark(); err != nil {
 		d.requestCheck()
 		return err
 	}
-	noFolder := vfs.MkdirSynced(d.FS, d.containersDir())
+	var noFolder error
+	if _, err := d.FS.List(d.containersDir()); err != nil {
+		noFolder = vfs.MkdirSynced(d.FS, d.containersDir())
+	}
 	for _, c := range s.containers() {
 		if c.disk != d {
 			continue
@@ -62,7 +66,7 @@ func (s *Set) markDeleted(ctx context.Context, d *disk) error {
 		if err := c.lockAppend(ctx); err != nil {
 			return err
 		}
-		if err := c.checkName(); err != nil {
+		if err := cmp.Or(c.checkName(), c.checkLength()); err != nil {
 			c.markDamaged(err)
 		}
 		c.unlockAppend()

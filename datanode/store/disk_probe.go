@@ -7,7 +7,8 @@ import (
 )
 
 // ProbeDisks returns an error if a disk that the reports count on is no longer there, and then requests a check. With
-// write, it also writes a file to each disk, which wakes those that sleep. A Set that is about to stop fails too.
+// write, it also writes a file to each disk, which wakes those that sleep, and looks for logs that were deleted or
+// truncated. A Set that is about to stop fails too.
 func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 	if s.draining.Load() {
 		return errDraining
@@ -16,7 +17,12 @@ func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 		if d.usable() != nil {
 			return nil
 		}
-		return d.do(ctx, func() error { return d.probe(ctx, write, s.opt.Check.Size) })
+		return d.do(ctx, func() error {
+			if err := d.probe(ctx, write, s.opt.Check.Size); err != nil || !write {
+				return err
+			}
+			return s.markDeleted(ctx, d)
+		})
 	})
 }
 

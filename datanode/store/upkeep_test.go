@@ -394,6 +394,7 @@ func TestInspectionReadsRecordsAndTheCheckpoint(t *testing.T) {
 		"table":                           {".log", 4096 + 65, true, false},
 		"last mark":                       {".log", -20, true, false},
 		"checkpoint":                      {".idx", -1, false, true},
+		"checkpoint of an open container": {".idx", -1, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, opt := t.TempDir(), store.DefaultOptions()
@@ -402,7 +403,13 @@ func TestInspectionReadsRecordsAndTheCheckpoint(t *testing.T) {
 			must(t, err)
 			defer func() { must(t, s.Close(ctx)) }()
 			keep(t, s, block(1, 1), bytesFor(1, 3001))
-			must(t, s.CloseContainer(ctx, 1))
+			if name == "checkpoint of an open container" {
+				must(t, s.Close(ctx))
+				s, err = store.Open([]store.Disk{{Dir: dir, FS: vfs.Disk{}}}, opt)
+				must(t, err)
+			} else {
+				must(t, s.CloseContainer(ctx, 1))
+			}
 			path := dir + "/containers/0000000000000001" + c.suffix
 			content, err := os.ReadFile(path)
 			must(t, err)

@@ -405,7 +405,7 @@ func TestWindowShrinksBeforeOMsDiskIsFull(t *testing.T) {
 func TestSchedule(t *testing.T) {
 	r := newRig(t)
 	r.set("one", &ompb.SetBucket{Change: &ompb.SetBucket_SnapshotSchedule{SnapshotSchedule: &ompb.SnapshotSchedule{Hourly: 2, Daily: 2}}})
-	r.change(&ompb.Request{Op: &ompb.Request_CreateSnapshot{CreateSnapshot: &ompb.CreateSnapshot{Ref: ref("one"), Name: "mine"}}})
+	r.change(&ompb.Request{Op: &ompb.Request_CreateSnapshot{CreateSnapshot: &ompb.CreateSnapshot{Ref: ref("one"), Name: "daily-by-hand"}}})
 	for hour := range 5 {
 		r.reading, r.wrong = truetime.Certain(time.Date(2020, 1, 1, 21+hour, 30, 0, 0, time.UTC)), hour == 4
 		r.work()
@@ -416,7 +416,7 @@ func TestSchedule(t *testing.T) {
 	for _, s := range list.GetSnapshots().GetSnapshots() {
 		got = append(got, s.Name)
 	}
-	if want := []string{"mine", "daily-20200101", "hourly-20200101-23", "hourly-20200102-00", "daily-20200102"}; !slices.Equal(got, want) {
+	if want := []string{"daily-by-hand", "daily-20200101", "hourly-20200101-23", "hourly-20200102-00", "daily-20200102"}; !slices.Equal(got, want) {
 		t.Errorf("snapshots %q, want %q", got, want)
 	}
 }

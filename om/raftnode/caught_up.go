@@ -3,6 +3,8 @@ package raftnode
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 
@@ -41,6 +43,9 @@ func (n *Node) CaughtUp() error {
 		return fmt.Errorf("this om is catching up: it is at entry %d, and the leader at %d", n.Applied(), highest)
 	case !slices.ContainsFunc(n.Roles(), func(r Role) bool { return r.ID == n.cfg.ID && r.Voter }):
 		return errors.New("this om has no vote yet")
+	}
+	if _, err := os.ReadFile(filepath.Join(n.cfg.Dir, idFile)); err != nil { // an idle om would not notice
+		return fmt.Errorf("this om has lost its folder or its disk: %w", err)
 	}
 	return nil
 }

@@ -155,3 +155,14 @@ func TestScrubRestoresDeletedVotes(t *testing.T) {
 	closeNode(t, n)
 	closeNode(t, openOne(t, cfg))
 }
+
+func TestFollowerWithoutItsFolderIsNotReady(t *testing.T) {
+	n, cfg := checkpointedNode(t)
+	defer closeNode(t, n)
+	n.trans.commits.first.Store(1) // as a leader's request does
+	before := n.CaughtUp()
+	harm(t, filepath.Join(cfg.Dir, idFile), "remove")
+	if after := n.CaughtUp(); before != nil || after == nil {
+		t.Errorf("before: %v; after: %v", before, after)
+	}
+}

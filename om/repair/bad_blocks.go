@@ -13,7 +13,9 @@ import (
 // Limits of the bad blocks in memory. Others will be found again.
 const (
 	maxBadDomains = 10_000
-	maxBadLocals  = 1000 // of one replica
+	maxBadLocals  = 50_000    // of one replica
+	maxBadBlocks  = 1_000_000 // of all replicas; beyond this, each further replica has one
+	maxBadOrdered = 1000      // in one order
 )
 
 // damage holds the replicas in which readers and datanodes have found damaged or missing blocks, until
@@ -21,6 +23,7 @@ const (
 type damage struct {
 	mu     sync.Mutex
 	blocks map[replicaKey]map[uint64]bool // damaged blocks, by local id
+	count  int                            // of these blocks
 	checks map[uint64]*check
 	failed map[uint64]time.Time // when a write to a member of the container last failed
 }
@@ -90,7 +93,9 @@ func (d *damage) note(p replicaKey, locals []uint64) {
 		d.blocks[p] = map[uint64]bool{}
 	}
 	for _, l := range locals {
-		if len(d.blocks[p]) < maxBadLocals {
+		known := len(d.blocks[p])
+		if fits := known == 0 || (known < maxBadLocals && d.count < maxBadBlocks); fits && !d.blocks[p][l] {
+			d.count++
 			d.blocks[p][l] = true
 		}
 	}
@@ -112,7 +117,10 @@ func (d *damage) take(p replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range locals {
-		delete(d.blocks[p], l)
+		if d.blocks[p][l] {
+			d.count--
+			delete(d.blocks[p], l)
+		}
 	}
 	if len(d.blocks[p]) == 0 {
 		delete(d.blocks, p)
@@ -123,6 +131,7 @@ func (d *damage) take(p replicaKey, locals []uint64) {
 func (d *damage) forget(p replicaKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.count -= len(d.blocks[p])
 	delete(d.blocks, p)
 }
 

@@ -177,7 +177,7 @@ func (c *cluster) propose(_ context.Context, req *ompb.Request) (*ompb.Response,
 		for _, id := range op.FenceContainers.Containers {
 			c.change(id).Fenced = true
 		}
-	case *ompb.Request_SetMissingBlocks: // only a new leader reads them
+	case *ompb.Request_SetMissingBlocks, *ompb.Request_SetBadBlocks: // only a new leader reads them
 	case *ompb.Request_ForgetContainers:
 		for _, id := range op.ForgetContainers.Containers {
 			if c.listed[id] != 0 || !c.log[id].Fenced {

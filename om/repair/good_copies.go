@@ -26,7 +26,7 @@ type copyCount struct {
 	leastAcks  int             // likewise
 	compared   map[string]bool // by datanode, see ReportCompared
 	incomplete map[uint64]*check
-	badBlocks  map[replicaKey]bool
+	badBlocks  map[replicaKey][]uint64
 	failed     map[uint64]bool // containers with a failed write
 	lastRound  *assessment
 }
@@ -139,7 +139,7 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 		return safety.Unconfirmed
 	case r.Report.State == dnpb.ContainerState_UNHEALTHY:
 		return safety.Damaged
-	case n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] || !slices.Contains(complete, contentOf(r.Report)):
+	case n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] != nil || !slices.Contains(complete, contentOf(r.Report)):
 		return safety.Unconfirmed
 	}
 	return safety.Good

@@ -93,3 +93,27 @@ func TestOpenContainerWithTooFewMembers(t *testing.T) {
 		t.Error(c.copies())
 	}
 }
+
+func TestManyBadBlocksAreAllRemembered(t *testing.T) {
+	c := restingReplicas(t)
+	at := replicaKey{1, c.member(1, 0).node.Id}
+	for local := range uint64(5000) {
+		c.repl.ReportBadBlock(at.node, &commonpb.BlockID{Container: 1, Local: 1 + local})
+	}
+	if err := c.repl.round(t.Context(), c.now); err != nil || len(c.repl.storedBad.rows[at]) != 5000 {
+		t.Errorf("%d are stored; %v", len(c.repl.storedBad.rows[at]), err)
+	}
+	c.until("the row is deleted", func() bool { return len(c.repl.storedBad.rows) == 0 })
+}
+
+func TestRebuildWaitsForBadBlocks(t *testing.T) {
+	c := restingReplicas(t)
+	node := c.member(1, 0).node.Id
+	c.repl.ReportCompared(node, true)
+	rebuilt := func() bool { return c.repl.RebuildWaitsFor(node) == "" }
+	c.until("nothing has to be rebuilt", rebuilt)
+	if c.repl.ReportBadBlock(c.member(1, 1).node.Id, &commonpb.BlockID{Container: 1, Local: 1}); rebuilt() {
+		t.Error("the next datanode may go although a replica is damaged")
+	}
+	c.until("the block is repaired", rebuilt)
+}

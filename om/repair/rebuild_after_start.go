@@ -37,6 +37,11 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 		return english.Plural(last.rebuildable, "container has", "containers have") +
 			" to be rebuilt; \"ozone admin status\" has the details"
 	}
+	for _, at := range inOrder(m.running.badBlocks()) {
+		if !m.missing.has(at.container) && !last.dead[at.node] { // otherwise waiting does not help
+			return fmt.Sprintf("damaged blocks of container %d have to be repaired", at.container)
+		}
+	}
 	return ""
 }
 

@@ -53,6 +53,8 @@ type Manager struct {
 	assessing ticks.Mutex // guards ledger, which only rounds change
 	ledger    *ledger     // nil: the next round assesses all containers
 
+	storedBad storedBadBlocks
+
 	compared sync.Map // by node, the time since which it is done; see ReportCompared
 
 	lag       atomic.Int64 // dates are compared with the time that is this many nanoseconds before now
@@ -97,6 +99,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		missing:         &missingIndex{blocks: map[uint64][]uint64{}, unsaved: map[uint64]bool{}},
 		wishes:          &wishes{containers: map[uint64]containerBuckets{}},
 	}
+	m.storedBad.rows = map[replicaKey][]uint64{}
 	m.running = &running{
 		cfg:       cfg,
 		log:       log,
@@ -134,7 +137,7 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
 	m.running.expire(now)
-	errs := []error{m.saveMissing(ctx), m.arrivals(ctx)}
+	errs := []error{m.saveMissing(ctx), m.SaveBadBlocks(ctx), m.arrivals(ctx)}
 	if err := m.wishes.readBuckets(m.catalog); err != nil {
 		return errors.Join(append(errs, err)...)
 	}

@@ -111,18 +111,16 @@ func (r *running) addChecks(to map[uint64]*check) {
 	}
 }
 
-// badBlocks returns the replicas with damaged blocks whose repair is waiting or running. Blocks move between the two
-// only under mu.
-func (r *running) badBlocks() map[replicaKey]bool {
+// badBlocks returns each replica's damaged blocks whose repair is waiting or running, in order. Blocks move between
+// the two only under mu.
+func (r *running) badBlocks() map[replicaKey][]uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	bad := map[replicaKey]bool{}
-	for p := range r.damage.noted() {
-		bad[p] = true
-	}
+	bad := r.damage.noted()
 	for p, t := range r.tasks {
 		if len(t.locals) > 0 {
-			bad[p] = true
+			bad[p] = append(bad[p], t.locals...)
+			slices.Sort(bad[p])
 		}
 	}
 	return bad

@@ -199,7 +199,7 @@ func (s *simulation) propose(_ context.Context, req *ompb.Request) (*ompb.Respon
 			s.log[id].Fenced = true
 		}
 		return &ompb.Response{}, nil
-	case *ompb.Request_SetMissingBlocks:
+	case *ompb.Request_SetMissingBlocks, *ompb.Request_SetBadBlocks:
 		return &ompb.Response{}, nil
 	case *ompb.Request_ForgetContainers:
 		for _, id := range op.ForgetContainers.Containers {

@@ -343,7 +343,7 @@ func (p *plan) replaceBlocks() error {
 			p.useless[at] = member
 			continue
 		}
-		p.repair(c, at.node, bad[at])
+		p.repair(c, at.node, bad[at][:min(len(bad[at]), maxBadOrdered)])
 	}
 	return nil
 }

@@ -154,6 +154,15 @@ func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error
 	return nil, nil
 }
 
+func (c *call) setBadBlocks(r *ompb.SetBadBlocks) (*ompb.Response, error) {
+	if row := append(table.U64(r.Container), r.Node...); len(r.Locals) == 0 {
+		table.BadBlocks.Delete(c.tx, row)
+	} else {
+		table.BadBlocks.Put(c.tx, row, r)
+	}
+	return nil, nil
+}
+
 func (c *call) setMissingBlocks(r *ompb.SetMissingBlocks) (*ompb.Response, error) {
 	if len(r.Locals) == 0 {
 		table.Missing.Delete(c.tx, table.U64(r.Container))

@@ -68,6 +68,7 @@ var changes = newHandlers(
 	handle((*call).fenceContainers),
 	handle((*call).forgetContainers),
 	handle((*call).setMissingBlocks),
+	handle((*call).setBadBlocks),
 	handle((*call).registerNode),
 	handle((*call).setNodeState),
 	handle((*call).forgetNode),

@@ -28,6 +28,7 @@
 //	'D' deleted index u64, ordinal u32                     DeletedBlock
 //	'C' contnr  container u64                              ContainerInfo
 //	'l' missing container u64                              SetMissingBlocks
+//	'J' bad     container u64, node id                     SetBadBlocks
 //	'N' node    node id                                    NodeInfo, without the fields from heartbeats
 //	'I' ids     kind                                       next id u64
 //	'R' result  esc(client), sequence u64                  Response

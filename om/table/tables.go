@@ -16,6 +16,7 @@ var (
 	Deleted    = rowsOf[ompb.DeletedBlock]('D')
 	Containers = rowsOf[ompb.ContainerInfo]('C')
 	Missing    = decodedOf[ompb.SetMissingBlocks]('l')
+	BadBlocks  = rowsOf[ompb.SetBadBlocks]('J')
 	Nodes      = rowsOf[ompb.NodeInfo]('N')
 	IDs        = Raw{'I'}
 	Results    = rowsOf[ompb.Response]('R')

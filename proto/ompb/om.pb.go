@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149, 0}
 }
 
 type Request struct {
@@ -413,6 +413,7 @@ type Request struct {
 	//	*Request_GetBackupState
 	//	*Request_ResumeAfterRestore
 	//	*Request_SetMissingBlocks
+	//	*Request_SetBadBlocks
 	//	*Request_ExpectBackup
 	//	*Request_CheckStore
 	//	*Request_RecordCheck
@@ -1365,6 +1366,15 @@ func (x *Request) GetSetMissingBlocks() *SetMissingBlocks {
 	return nil
 }
 
+func (x *Request) GetSetBadBlocks() *SetBadBlocks {
+	if x != nil {
+		if x, ok := x.Op.(*Request_SetBadBlocks); ok {
+			return x.SetBadBlocks
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetExpectBackup() *ExpectBackup {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ExpectBackup); ok {
@@ -1929,6 +1939,10 @@ type Request_SetMissingBlocks struct {
 	SetMissingBlocks *SetMissingBlocks `protobuf:"bytes,621,opt,name=set_missing_blocks,json=setMissingBlocks,proto3,oneof"`
 }
 
+type Request_SetBadBlocks struct {
+	SetBadBlocks *SetBadBlocks `protobuf:"bytes,629,opt,name=set_bad_blocks,json=setBadBlocks,proto3,oneof"`
+}
+
 type Request_ExpectBackup struct {
 	ExpectBackup *ExpectBackup `protobuf:"bytes,620,opt,name=expect_backup,json=expectBackup,proto3,oneof"`
 }
@@ -2196,6 +2210,8 @@ func (*Request_GetBackupState) isRequest_Op() {}
 func (*Request_ResumeAfterRestore) isRequest_Op() {}
 
 func (*Request_SetMissingBlocks) isRequest_Op() {}
+
+func (*Request_SetBadBlocks) isRequest_Op() {}
 
 func (*Request_ExpectBackup) isRequest_Op() {}
 
@@ -14080,6 +14096,67 @@ func (x *SetMissingBlocks) GetLocals() []uint64 {
 	return nil
 }
 
+// SetBadBlocks replaces the row with the blocks that are damaged in one datanode's replica or shard of a container.
+type SetBadBlocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Container     uint64                 `protobuf:"varint,1,opt,name=container,proto3" json:"container,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Locals        []uint64               `protobuf:"varint,3,rep,packed,name=locals,proto3" json:"locals,omitempty"` // in order; none: the row is deleted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetBadBlocks) Reset() {
+	*x = SetBadBlocks{}
+	mi := &file_ompb_om_proto_msgTypes[135]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetBadBlocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetBadBlocks) ProtoMessage() {}
+
+func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[135]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
+func (*SetBadBlocks) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+}
+
+func (x *SetBadBlocks) GetContainer() uint64 {
+	if x != nil {
+		return x.Container
+	}
+	return 0
+}
+
+func (x *SetBadBlocks) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SetBadBlocks) GetLocals() []uint64 {
+	if x != nil {
+		return x.Locals
+	}
+	return nil
+}
+
 // SetTokenKeys replaces the token keys; secrets are sealed with om's secret key.
 type SetTokenKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14090,7 +14167,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14102,7 +14179,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14115,7 +14192,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -14137,7 +14214,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14149,7 +14226,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14162,7 +14239,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -14207,7 +14284,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14219,7 +14296,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14232,7 +14309,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -14279,7 +14356,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14291,7 +14368,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14304,7 +14381,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -14323,7 +14400,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14335,7 +14412,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14348,7 +14425,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -14368,7 +14445,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14380,7 +14457,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14393,7 +14470,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -14420,7 +14497,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14432,7 +14509,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14445,7 +14522,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -14474,7 +14551,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14486,7 +14563,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14499,7 +14576,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14588,7 +14665,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14600,7 +14677,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14613,7 +14690,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SetUser) GetName() string {
@@ -14674,7 +14751,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14686,7 +14763,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14699,7 +14776,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14721,7 +14798,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14733,7 +14810,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14746,7 +14823,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *FindUser) GetName() string {
@@ -14781,7 +14858,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14793,7 +14870,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14806,7 +14883,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14840,7 +14917,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14852,7 +14929,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14865,7 +14942,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -14895,7 +14972,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14907,7 +14984,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14920,7 +14997,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *GetSecret) GetName() string {
@@ -14973,7 +15050,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14985,7 +15062,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14998,7 +15075,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -15042,7 +15119,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15054,7 +15131,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15067,7 +15144,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *AccessKey) GetId() string {
@@ -15117,7 +15194,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15129,7 +15206,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15142,7 +15219,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -15171,7 +15248,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15183,7 +15260,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15196,7 +15273,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -15229,7 +15306,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15241,7 +15318,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15254,7 +15331,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -15311,7 +15388,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15323,7 +15400,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15336,7 +15413,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -15370,7 +15447,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15382,7 +15459,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15395,7 +15472,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -15441,7 +15518,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15453,7 +15530,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15466,7 +15543,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -15617,7 +15694,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15629,7 +15706,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15642,7 +15719,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -15699,7 +15776,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15711,7 +15788,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15724,7 +15801,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15750,7 +15827,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15762,7 +15839,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15775,7 +15852,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15803,7 +15880,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15815,7 +15892,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15828,7 +15905,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -15913,7 +15990,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15925,7 +16002,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15938,7 +16015,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -16040,7 +16117,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16052,7 +16129,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16065,7 +16142,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -16115,7 +16192,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16127,7 +16204,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16140,7 +16217,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -16183,7 +16260,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16195,7 +16272,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16208,7 +16285,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Accident) GetUser() string {
@@ -16311,7 +16388,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16323,7 +16400,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16336,7 +16413,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -16450,7 +16527,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16462,7 +16539,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16475,7 +16552,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -16573,7 +16650,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +16662,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +16675,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -16631,7 +16708,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16643,7 +16720,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16656,7 +16733,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -16735,7 +16812,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16747,7 +16824,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16760,7 +16837,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16856,7 +16933,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16868,7 +16945,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16881,7 +16958,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -16927,7 +17004,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16939,7 +17016,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16952,7 +17029,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -16994,7 +17071,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17006,7 +17083,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17019,7 +17096,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -17081,7 +17158,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17093,7 +17170,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17106,7 +17183,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -17181,7 +17258,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17193,7 +17270,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17206,7 +17283,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -17258,7 +17335,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17270,7 +17347,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17283,7 +17360,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -17317,7 +17394,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17329,7 +17406,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17342,7 +17419,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -17394,7 +17471,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17406,7 +17483,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17419,7 +17496,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -17463,7 +17540,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17475,7 +17552,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17488,7 +17565,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -17532,7 +17609,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17544,7 +17621,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17557,7 +17634,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -17602,7 +17679,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17614,7 +17691,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17627,7 +17704,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -17667,7 +17744,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17679,7 +17756,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17692,7 +17769,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -17720,7 +17797,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17732,7 +17809,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17745,7 +17822,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17831,7 +17908,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17843,7 +17920,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17856,7 +17933,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -17890,7 +17967,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17902,7 +17979,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17915,7 +17992,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -17977,7 +18054,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17989,7 +18066,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18002,7 +18079,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -18030,7 +18107,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18042,7 +18119,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18055,7 +18132,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -18091,7 +18168,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18103,7 +18180,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18116,7 +18193,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -18172,7 +18249,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18184,7 +18261,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18197,7 +18274,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -18227,7 +18304,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18239,7 +18316,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18252,7 +18329,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -18301,7 +18378,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18313,7 +18390,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18326,7 +18403,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -18355,7 +18432,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18367,7 +18444,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18380,7 +18457,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -18450,7 +18527,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18462,7 +18539,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18475,7 +18552,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -18505,7 +18582,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18517,7 +18594,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18530,7 +18607,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Author) GetUser() string {
@@ -18577,7 +18654,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18589,7 +18666,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18602,7 +18679,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -18688,7 +18765,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18700,7 +18777,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18713,7 +18790,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -18754,7 +18831,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18766,7 +18843,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18779,7 +18856,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -18846,7 +18923,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18858,7 +18935,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18871,7 +18948,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -18936,7 +19013,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18948,7 +19025,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18961,7 +19038,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -19009,7 +19086,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19021,7 +19098,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19034,7 +19111,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -19097,7 +19174,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19109,7 +19186,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19122,7 +19199,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -19158,7 +19235,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19170,7 +19247,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19183,7 +19260,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -19211,7 +19288,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19223,7 +19300,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19236,7 +19313,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -19267,7 +19344,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19279,7 +19356,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19292,7 +19369,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -19361,7 +19438,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19373,7 +19450,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19386,7 +19463,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -19600,7 +19677,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19612,7 +19689,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19625,7 +19702,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *Removal) GetKey() string {
@@ -19728,7 +19805,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19740,7 +19817,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19753,7 +19830,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -19815,7 +19892,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19827,7 +19904,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19870,7 +19947,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19882,7 +19959,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19895,7 +19972,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -19943,7 +20020,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19955,7 +20032,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19968,7 +20045,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -19998,7 +20075,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20010,7 +20087,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20023,7 +20100,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -20074,7 +20151,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20086,7 +20163,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20099,7 +20176,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -20172,7 +20249,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x99A\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xe2A\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -20308,7 +20385,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"get_backup\x18\x83\x01 \x01(\v2\x13.ozone.om.GetBackupB\x06\x82\xb5\x18\x02\b\x05H\x00R\tgetBackup\x12O\n" +
 	"\x10get_backup_state\x18\xd8\x04 \x01(\v2\x18.ozone.om.GetBackupStateB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0egetBackupState\x12Y\n" +
 	"\x14resume_after_restore\x18\xd9\x04 \x01(\v2\x1c.ozone.om.ResumeAfterRestoreB\x06\x82\xb5\x18\x02\b\x02H\x00R\x12resumeAfterRestore\x12S\n" +
-	"\x12set_missing_blocks\x18\xed\x04 \x01(\v2\x1a.ozone.om.SetMissingBlocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10setMissingBlocks\x12F\n" +
+	"\x12set_missing_blocks\x18\xed\x04 \x01(\v2\x1a.ozone.om.SetMissingBlocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10setMissingBlocks\x12G\n" +
+	"\x0eset_bad_blocks\x18\xf5\x04 \x01(\v2\x16.ozone.om.SetBadBlocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\fsetBadBlocks\x12F\n" +
 	"\rexpect_backup\x18\xec\x04 \x01(\v2\x16.ozone.om.ExpectBackupB\x06\x82\xb5\x18\x02\b\x02H\x00R\fexpectBackup\x12B\n" +
 	"\vcheck_store\x18\xbc\x05 \x01(\v2\x14.ozone.om.CheckStoreB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\n" +
 	"checkStore\x12C\n" +
@@ -21497,7 +21575,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"containers\"H\n" +
 	"\x10SetMissingBlocks\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x16\n" +
-	"\x06locals\x18\x02 \x03(\x04R\x06locals\"<\n" +
+	"\x06locals\x18\x02 \x03(\x04R\x06locals\"X\n" +
+	"\fSetBadBlocks\x12\x1c\n" +
+	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
+	"\x06locals\x18\x03 \x03(\x04R\x06locals\"<\n" +
 	"\fSetTokenKeys\x12,\n" +
 	"\x04keys\x18\x01 \x03(\v2\x18.ozone.om.SealedTokenKeyR\x04keys\"v\n" +
 	"\x0eSealedTokenKey\x12\x0e\n" +
@@ -22063,7 +22145,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 227)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 228)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -22205,128 +22287,129 @@ var file_ompb_om_proto_goTypes = []any{
 	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
 	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
 	(*SetMissingBlocks)(nil),          // 139: ozone.om.SetMissingBlocks
-	(*SetTokenKeys)(nil),              // 140: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 141: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 142: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 143: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 144: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 145: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 146: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 147: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 148: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 149: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 150: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 151: ozone.om.ListUsers
-	(*UserList)(nil),                  // 152: ozone.om.UserList
-	(*GetSecret)(nil),                 // 153: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 154: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 155: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 156: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 157: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 158: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 159: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 160: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 161: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 162: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 163: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 164: ozone.om.ForgetEvents
-	(*At)(nil),                        // 165: ozone.om.At
-	(*HistoryInfo)(nil),               // 166: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 167: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 168: ozone.om.AccidentList
-	(*Accident)(nil),                  // 169: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 170: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 171: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 172: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 173: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 174: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 175: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 176: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 177: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 178: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 179: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 180: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 181: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 182: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 183: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 184: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 185: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 186: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 187: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 188: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 189: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 190: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 191: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 192: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 193: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 194: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 195: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 196: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 197: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 198: ozone.om.Author
-	(*Setting)(nil),                   // 199: ozone.om.Setting
-	(*SettingChange)(nil),             // 200: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 201: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 202: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 203: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 204: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 205: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 206: ozone.om.ReplaceLocks
-	(*CopyFork)(nil),                  // 207: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 208: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 209: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 210: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 211: ozone.om.BeforeAppend
-	nil,                               // 212: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 213: ozone.om.ChangeTargets.Rules
-	nil,                               // 214: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 215: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 216: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 217: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 218: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 219: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 220: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 221: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 222: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 223: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 224: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 225: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 226: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 227: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 228: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 229: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 230: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 231: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 232: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 233: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 234: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 235: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 236: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 237: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 238: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 239: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 240: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 241: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 242: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 243: ozone.common.Error
-	(*BackupState)(nil),               // 244: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 245: ozone.om.StopAnswer
-	(*JobLease)(nil),                  // 246: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 247: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 248: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 249: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 250: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 251: ozone.common.Block
-	(*commonpb.Node)(nil),             // 252: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 253: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 254: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 255: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 256: ozone.om.Safety
-	(*JobStatus)(nil),                 // 257: ozone.om.JobStatus
-	(*Finding)(nil),                   // 258: ozone.om.Finding
-	(*Place)(nil),                     // 259: ozone.om.Place
-	(*ReplicationRule)(nil),           // 260: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 261: google.protobuf.FieldOptions
+	(*SetBadBlocks)(nil),              // 140: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 141: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 142: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 143: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 144: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 145: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 146: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 147: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 148: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 149: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 150: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 151: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 152: ozone.om.ListUsers
+	(*UserList)(nil),                  // 153: ozone.om.UserList
+	(*GetSecret)(nil),                 // 154: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 155: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 156: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 157: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 158: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 159: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 160: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 161: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 162: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 163: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 164: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 165: ozone.om.ForgetEvents
+	(*At)(nil),                        // 166: ozone.om.At
+	(*HistoryInfo)(nil),               // 167: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 168: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 169: ozone.om.AccidentList
+	(*Accident)(nil),                  // 170: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 171: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 172: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 173: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 174: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 175: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 176: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 177: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 178: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 179: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 180: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 181: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 182: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 183: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 184: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 185: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 186: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 187: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 188: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 189: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 190: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 191: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 192: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 193: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 194: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 195: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 196: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 197: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 198: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 199: ozone.om.Author
+	(*Setting)(nil),                   // 200: ozone.om.Setting
+	(*SettingChange)(nil),             // 201: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 202: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 203: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 204: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 205: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 206: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 207: ozone.om.ReplaceLocks
+	(*CopyFork)(nil),                  // 208: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 209: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 210: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 211: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 212: ozone.om.BeforeAppend
+	nil,                               // 213: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 214: ozone.om.ChangeTargets.Rules
+	nil,                               // 215: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 216: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 217: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 218: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 219: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 220: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 221: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 222: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 223: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 224: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 225: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 226: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 227: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 228: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 229: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 230: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 231: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 232: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 233: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 234: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 235: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 236: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 237: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 238: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 239: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 240: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 241: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 242: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 243: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 244: ozone.common.Error
+	(*BackupState)(nil),               // 245: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 246: ozone.om.StopAnswer
+	(*JobLease)(nil),                  // 247: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 248: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 249: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 250: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 251: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 252: ozone.common.Block
+	(*commonpb.Node)(nil),             // 253: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 254: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 255: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 256: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 257: ozone.om.Safety
+	(*JobStatus)(nil),                 // 258: ozone.om.JobStatus
+	(*Finding)(nil),                   // 259: ozone.om.Finding
+	(*Place)(nil),                     // 260: ozone.om.Place
+	(*ReplicationRule)(nil),           // 261: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 262: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -22341,8 +22424,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	232, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	233, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	233, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	234, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	52,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
@@ -22376,384 +22459,385 @@ var file_ompb_om_proto_depIdxs = []int32{
 	114, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
 	117, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
 	118, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	148, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	149, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	150, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	151, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	153, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	157, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	156, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	149, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	150, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	151, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	152, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	154, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	158, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	157, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
 	127, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
 	129, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
 	130, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
 	131, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
 	132, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	143, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	144, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	145, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	162, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	164, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	144, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	145, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	146, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	163, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	165, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
 	133, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
 	135, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
 	136, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
 	137, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
 	138, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
 	134, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	140, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	141, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	23,  // 71: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	22,  // 72: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
 	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	234, // 76: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	235, // 77: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	236, // 78: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	235, // 76: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	236, // 77: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	237, // 78: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	110, // 79: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	124, // 80: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	146, // 81: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	147, // 81: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	122, // 82: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	237, // 83: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	238, // 84: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	238, // 83: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	239, // 84: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	139, // 85: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	239, // 86: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	240, // 87: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	241, // 88: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	242, // 89: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	170, // 90: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	167, // 91: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	175, // 92: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	177, // 93: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	179, // 94: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	180, // 95: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	181, // 96: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	182, // 97: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	183, // 98: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	184, // 99: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	185, // 100: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	189, // 101: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	192, // 102: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	201, // 103: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	204, // 104: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	206, // 105: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	195, // 106: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	196, // 107: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	197, // 108: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	207, // 109: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 110: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	243, // 111: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 112: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 113: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 114: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 115: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 116: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	53,  // 117: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	58,  // 118: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	55,  // 119: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 120: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	66,  // 121: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	69,  // 122: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	71,  // 123: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	75,  // 124: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	77,  // 125: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	106, // 126: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	102, // 127: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 128: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	147, // 129: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	152, // 130: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 131: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	82,  // 132: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	87,  // 133: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	92,  // 134: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	115, // 135: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 136: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	244, // 137: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	163, // 138: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	96,  // 139: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	158, // 140: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 141: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	108, // 142: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	245, // 143: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	246, // 144: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	247, // 145: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	248, // 146: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 147: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	171, // 148: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	168, // 149: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	176, // 150: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	178, // 151: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	187, // 152: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	186, // 153: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	190, // 154: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	202, // 155: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	205, // 156: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	249, // 157: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 158: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 159: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 160: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 161: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 162: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 163: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 164: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 165: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 166: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 167: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	212, // 168: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 169: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	166, // 170: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	194, // 171: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 172: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 173: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 174: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 175: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 176: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 177: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 178: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 179: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 180: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 181: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 182: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	188, // 183: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 184: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	250, // 185: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	213, // 186: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 187: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	214, // 188: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 189: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 190: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	215, // 191: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 192: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 193: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	216, // 194: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	217, // 195: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	218, // 196: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 197: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	211, // 198: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 199: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 200: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	251, // 201: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 202: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 203: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 204: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 205: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 206: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	203, // 207: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 208: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 209: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 210: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	251, // 211: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 212: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 213: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 214: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 215: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 216: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	165, // 217: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 218: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 219: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	219, // 220: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	252, // 221: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	253, // 222: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 223: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 224: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 225: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 226: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 227: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 228: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 229: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 230: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 231: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	243, // 232: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 233: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 234: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 235: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 236: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 237: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 238: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 239: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 240: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 241: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	165, // 242: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 243: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 244: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 245: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 246: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	220, // 247: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 248: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 249: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 250: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 251: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 252: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 253: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 254: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 255: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 256: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 257: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 258: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 259: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 260: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 261: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 262: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	198, // 263: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 264: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 265: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 266: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	251, // 267: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 268: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	251, // 269: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 270: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 271: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 272: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 273: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 274: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 275: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 276: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 277: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 278: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 279: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 280: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	221, // 281: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	78,  // 282: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	254, // 283: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	252, // 284: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	253, // 285: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	254, // 286: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	254, // 287: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	251, // 288: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	255, // 289: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 290: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	253, // 291: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	255, // 292: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 293: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 294: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	252, // 295: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 296: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	222, // 297: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 298: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	223, // 299: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	224, // 300: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	225, // 301: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 302: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 303: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 304: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 305: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 306: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 307: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 308: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	226, // 309: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	227, // 310: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 311: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	254, // 312: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 313: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 314: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 315: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	252, // 316: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 317: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 318: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 319: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	256, // 320: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	112, // 321: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 322: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 323: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	257, // 324: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 325: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 326: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 327: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 328: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 329: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	258, // 330: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	259, // 331: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 332: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 333: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	253, // 334: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	255, // 335: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	252, // 336: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	253, // 337: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	141, // 338: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	254, // 339: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	142, // 340: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	147, // 341: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 342: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	155, // 343: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	154, // 344: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	154, // 345: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	160, // 346: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 347: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 348: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	161, // 349: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	188, // 350: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 351: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	168, // 352: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	169, // 353: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 354: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	165, // 355: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	165, // 356: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	173, // 357: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	172, // 358: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	172, // 359: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	172, // 360: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	172, // 361: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	172, // 362: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	174, // 363: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 364: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	243, // 365: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	174, // 366: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 367: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 368: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	243, // 369: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 370: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 371: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	165, // 372: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 373: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 374: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 375: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 376: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	187, // 377: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 378: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	165, // 379: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	165, // 380: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	191, // 381: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 382: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 383: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 384: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	165, // 385: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 386: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	193, // 387: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	193, // 388: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 389: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 390: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	213, // 391: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	247, // 392: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	198, // 393: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	199, // 394: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 395: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	165, // 396: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	165, // 397: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	228, // 398: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	229, // 399: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	198, // 400: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 401: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 402: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	230, // 403: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 404: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	231, // 405: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 406: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	188, // 407: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 408: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	260, // 409: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 410: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 411: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 412: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	243, // 413: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	198, // 414: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	203, // 415: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	203, // 416: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	261, // 417: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	261, // 418: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 419: ozone.om.operation:type_name -> ozone.om.Operation
-	420, // [420:420] is the sub-list for method output_type
-	420, // [420:420] is the sub-list for method input_type
-	419, // [419:420] is the sub-list for extension type_name
-	417, // [417:419] is the sub-list for extension extendee
-	0,   // [0:417] is the sub-list for field type_name
+	140, // 86: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	240, // 87: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	241, // 88: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	242, // 89: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	243, // 90: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	171, // 91: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	168, // 92: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	176, // 93: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	178, // 94: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	180, // 95: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	181, // 96: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	182, // 97: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	183, // 98: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	184, // 99: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	185, // 100: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	186, // 101: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	190, // 102: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	193, // 103: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	202, // 104: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	205, // 105: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	207, // 106: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	196, // 107: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	197, // 108: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	198, // 109: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	208, // 110: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 111: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	244, // 112: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 113: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 114: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 115: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 116: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 117: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	53,  // 118: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	58,  // 119: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	55,  // 120: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 121: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	66,  // 122: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	69,  // 123: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	71,  // 124: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	75,  // 125: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	77,  // 126: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	106, // 127: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	102, // 128: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	120, // 129: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	148, // 130: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	153, // 131: ozone.om.Response.users:type_name -> ozone.om.UserList
+	128, // 132: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	82,  // 133: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	87,  // 134: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	92,  // 135: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	115, // 136: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	123, // 137: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	245, // 138: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	164, // 139: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	96,  // 140: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	159, // 141: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 142: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	108, // 143: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	246, // 144: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	247, // 145: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	248, // 146: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	249, // 147: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 148: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	172, // 149: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	169, // 150: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	177, // 151: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	179, // 152: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	188, // 153: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	187, // 154: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	191, // 155: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	203, // 156: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	206, // 157: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	250, // 158: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 159: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 160: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 161: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 162: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 163: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 164: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 165: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 166: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 167: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 168: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	213, // 169: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 170: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	167, // 171: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	195, // 172: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 173: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 174: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 175: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 176: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 177: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 178: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 179: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 180: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 181: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 182: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 183: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	189, // 184: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 185: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	251, // 186: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	214, // 187: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 188: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	215, // 189: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 190: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 191: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	216, // 192: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 193: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 194: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	217, // 195: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	218, // 196: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	219, // 197: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 198: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	212, // 199: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 200: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 201: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	252, // 202: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 203: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 204: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 205: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 206: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 207: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	204, // 208: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 209: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 210: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 211: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	252, // 212: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 213: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 214: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 215: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 216: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 217: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	166, // 218: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 219: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 220: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	220, // 221: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	253, // 222: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	254, // 223: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 224: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 225: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 226: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 227: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 228: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 229: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 230: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 231: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 232: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	244, // 233: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 234: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 235: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 236: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 237: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 238: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 239: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 240: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 241: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 242: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	166, // 243: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 244: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 245: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 246: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 247: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	221, // 248: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 249: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 250: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 251: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 252: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 253: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 254: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 255: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 256: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 257: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 258: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 259: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 260: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 261: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 262: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 263: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	199, // 264: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 265: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 266: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 267: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	252, // 268: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 269: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	252, // 270: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 271: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 272: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 273: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 274: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 275: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 276: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 277: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 278: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 279: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 280: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 281: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	222, // 282: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	78,  // 283: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	255, // 284: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	253, // 285: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	254, // 286: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	255, // 287: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	255, // 288: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	252, // 289: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	256, // 290: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 291: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	254, // 292: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	256, // 293: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 294: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 295: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	253, // 296: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 297: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	223, // 298: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 299: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	224, // 300: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	225, // 301: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	226, // 302: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 303: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 304: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 305: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 306: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 307: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 308: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 309: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	227, // 310: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	228, // 311: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 312: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	255, // 313: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 314: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 315: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 316: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	253, // 317: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 318: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 319: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 320: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	257, // 321: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	112, // 322: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 323: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 324: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	258, // 325: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 326: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 327: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 328: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 329: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 330: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	259, // 331: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	260, // 332: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 333: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 334: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	254, // 335: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	256, // 336: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	253, // 337: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	254, // 338: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	142, // 339: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	255, // 340: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	143, // 341: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	148, // 342: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 343: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	156, // 344: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	155, // 345: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	155, // 346: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	161, // 347: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 348: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 349: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	162, // 350: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	189, // 351: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 352: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	169, // 353: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	170, // 354: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 355: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	166, // 356: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	166, // 357: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	174, // 358: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	173, // 359: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	173, // 360: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	173, // 361: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	173, // 362: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	173, // 363: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	175, // 364: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 365: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	244, // 366: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	175, // 367: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 368: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 369: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	244, // 370: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 371: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 372: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	166, // 373: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 374: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 375: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 376: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 377: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	188, // 378: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 379: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 380: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	166, // 381: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	192, // 382: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 383: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 384: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 385: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	166, // 386: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 387: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	194, // 388: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	194, // 389: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 390: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 391: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	214, // 392: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	248, // 393: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	199, // 394: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	200, // 395: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 396: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	166, // 397: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	166, // 398: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	229, // 399: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	230, // 400: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	199, // 401: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 402: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 403: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	231, // 404: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 405: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	232, // 406: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 407: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	189, // 408: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 409: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	261, // 410: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 411: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 412: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 413: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	244, // 414: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	199, // 415: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	204, // 416: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	204, // 417: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	262, // 418: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	262, // 419: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 420: ozone.om.operation:type_name -> ozone.om.Operation
+	421, // [421:421] is the sub-list for method output_type
+	421, // [421:421] is the sub-list for method input_type
+	420, // [420:421] is the sub-list for extension type_name
+	418, // [418:420] is the sub-list for extension extendee
+	0,   // [0:418] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22853,6 +22937,7 @@ func file_ompb_om_proto_init() {
 		(*Request_GetBackupState)(nil),
 		(*Request_ResumeAfterRestore)(nil),
 		(*Request_SetMissingBlocks)(nil),
+		(*Request_SetBadBlocks)(nil),
 		(*Request_ExpectBackup)(nil),
 		(*Request_CheckStore)(nil),
 		(*Request_RecordCheck)(nil),
@@ -22965,27 +23050,27 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[78].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[143].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[160].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[144].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[161].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[194].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[195].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[198].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[204].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[199].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[205].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   227,
+			NumMessages:   228,
 			NumExtensions: 2,
 			NumServices:   0,
 		},
