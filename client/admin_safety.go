@@ -53,6 +53,7 @@ func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, err
 
 // AnnounceGateway tells om that a gateway takes requests. name is its host name and port.
 func (c *Client) AnnounceGateway(ctx context.Context, name, bootID string) error {
-	_, err := c.submit(ctx, ompb.New(&ompb.AnnounceGateway{Name: name, BootId: bootID}))
+	op := &ompb.AnnounceGateway{Name: name, BootId: bootID, FeatureLevel: ompb.FeatureLevel}
+	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }

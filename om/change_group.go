@@ -9,7 +9,7 @@ import (
 )
 
 // changeGroup carries out a change of the group of oms. The end of an upgrade cannot be taken back, so it is refused
-// while a running datanode has not been upgraded.
+// while a running datanode or gateway has not been upgraded.
 func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Response, error) {
 	if op.Action == ompb.ChangeGroup_FINALIZE && s.member.Leads() {
 		for _, n := range s.view.Nodes() {
@@ -17,6 +17,11 @@ func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.R
 				return nil, ozerr.New(ozerr.InvalidArgument, "datanode %s runs an older version: upgrade it first",
 					describeNode(n.Node))
 			}
+		}
+	}
+	if t := s.currentTerm(); t != nil && op.Action == ompb.ChangeGroup_FINALIZE {
+		if name := t.gateways.OlderThan(s.cfg.Raft.Release.Level()); name != "" {
+			return nil, ozerr.New(ozerr.InvalidArgument, "gateway %s runs an older version: upgrade it first", name)
 		}
 	}
 	return s.member.Change(ctx, op)

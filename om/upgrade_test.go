@@ -43,6 +43,11 @@ func TestUpgradeToTheNextRelease(t *testing.T) {
 			t.Errorf("finalize before the datanode is upgraded: %v", err)
 		}
 		g.beat.FeatureLevel++
+		submit(t, g.servers["om1"], ompb.New(&ompb.AnnounceGateway{Name: "s3g:1", FeatureLevel: ompb.FeatureLevel}))
+		if err := finalize(); err == nil || !strings.Contains(err.Error(), "gateway s3g:1 runs an older version") {
+			t.Errorf("finalize before the gateway is upgraded: %v", err)
+		}
+		submit(t, g.servers["om1"], ompb.New(&ompb.AnnounceGateway{Name: "s3g:1", FeatureLevel: ompb.FeatureLevel + 1}))
 		if err := finalize(); err == nil || !strings.Contains(err.Error(), "om2 runs an older version") {
 			t.Errorf("finalize before the last om is upgraded: %v", err)
 		}

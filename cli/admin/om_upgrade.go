@@ -92,9 +92,8 @@ func newFinalizeCommand(s *cli.Session) *cobra.Command {
 		Use: "finalize", Aliases: []string{"finalizeupgrade"},
 		Short: "Complete an upgrade and turn on its new features",
 		Long: `Complete an upgrade: turn on features that older versions do not support. All metadata servers
-must be upgraded and running, and no running datanode may be older. Upgrade the gateways first
-too: the metadata server does not know their versions. You cannot go back to an older version
-afterwards.
+must be upgraded and running, and no running datanode or gateway may be older. You cannot go back
+to an older version afterwards.
 
   ozone admin om finalize`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {

@@ -26,6 +26,7 @@ func TestLinkKeepsTheTwoNamesApart(t *testing.T) {
 	says("undo two --at full --yes", 0, "")
 	says("sh snapshot delete s3v/two full", 0, "")
 	says("sh key cat prod/one/key", 0, "hello")
+	says("sh bucket delete -r -y s3v/two", 255, "two is a link")
 	says("sh key list prod/two", 0, "[]")
 	says("fs -ls /prod", 0, "/prod/one")
 	says("fs -ls /s3v", 0, "/s3v/three")

@@ -22,9 +22,12 @@ versions and its unfinished uploads.
   ozone sh bucket delete vol1/bucket1
   ozone sh bucket delete -r -y vol1/bucket1`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+			b, err := c.GetBucket(ctx, a.BucketRef(), "")
+			if err = cmp.Or(err, checkNoLink(a, b)); err != nil {
+				return err
+			}
 			if recursive {
-				b, err := c.GetBucket(ctx, a.BucketRef(), "")
-				if err = cmp.Or(err, checkNoSnapshots(b)); err == nil && !yes {
+				if err = checkNoSnapshots(b); err == nil && !yes {
 					err = cli.ConfirmBuckets(s, "the bucket "+a.Volume+"/"+a.Bucket+" with every key in it")
 				}
 				if err != nil {
@@ -43,6 +46,15 @@ versions and its unfinished uploads.
 	f.BoolVarP(&recursive, "recursive", "r", false, "delete its keys too")
 	f.BoolVarP(&yes, "yes", "y", false, "with -r: do not ask for confirmation")
 	return cmd
+}
+
+// checkNoLink refuses to delete a bucket by the name of its link. Users of Ozone expect that to remove only the link.
+func checkNoLink(named cli.URI, b client.Bucket) error {
+	if named.Volume != cli.S3Volume || b.LinkSource == "" {
+		return nil
+	}
+	return ozerr.New(ozerr.NotSupported, `%s is a link: "ozone sh bucket link" changes it, and deleting /%s/%s `+
+		"deletes the bucket with its link", named.Bucket, b.Volume, b.LinkSource)
 }
 
 // emptyBucket deletes all versions of all keys and the unfinished uploads. It fails with

@@ -18,8 +18,8 @@ func newBucketLinkCommand(s *cli.Session) *cobra.Command {
 		Long: `Give a bucket a name in S3, for example because a bucket in another volume has taken its own name
 there. The bucket keeps its name in its volume.
 
-A bucket has only one name in S3, so the new name replaces an earlier one. Unlike a link in Ozone,
-/s3v/<name> is the bucket itself: deleting it deletes the bucket.
+A bucket has only one name in S3, so the new name replaces an earlier one. The link is deleted
+together with the bucket.
 
   ozone sh bucket link prod/logs /s3v/prod-logs`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, from cli.URI, c cli.Cluster, args []string) error {

@@ -47,6 +47,18 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 	g.byID[id] = announcement{a, time.Now()}
 }
 
+// OlderThan returns the name of a running gateway whose release has a lower feature level, "" if there is none.
+func (g *Gateways) OlderThan(level uint32) string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, a := range g.byID {
+		if a.FeatureLevel < level && time.Since(a.at) < 2*announcementWait {
+			return a.Name
+		}
+	}
+	return ""
+}
+
 // Await returns all gateways. Those are good that announce themselves during the call. listening is the time since
 // which announcements have been taken.
 func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {

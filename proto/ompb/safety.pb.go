@@ -320,6 +320,7 @@ type AnnounceGateway struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // host name and port
 	BootId        string                 `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	FeatureLevel  uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // of its release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +367,13 @@ func (x *AnnounceGateway) GetBootId() string {
 		return x.BootId
 	}
 	return ""
+}
+
+func (x *AnnounceGateway) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
 }
 
 // Place is where an om keeps its metadata.
@@ -459,10 +467,11 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
 	"neighbours\x18\x03 \x03(\tR\n" +
 	"neighbours\x12\x18\n" +
-	"\areasons\x18\x04 \x03(\tR\areasons\">\n" +
+	"\areasons\x18\x04 \x03(\tR\areasons\"c\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
-	"\aboot_id\x18\x02 \x01(\tR\x06bootId\"Y\n" +
+	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
+	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +
