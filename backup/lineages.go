@@ -103,30 +103,63 @@ func (s *Service) answerInquiries(ctx context.Context) {
 	}
 }
 
-// lookForOriginal fails if the backup has got a point since the restore, or if the next one is not overdue yet.
+// lookForOriginal fails unless the backup shows that the original has stopped writing. The store may have been restored
+// from a copy of the backup, so the place to which it is going to write counts too.
 func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo) error {
-	at, err := s.openSource(ctx, restored)
+	source, err := s.openSource(ctx, restored)
 	if err != nil {
 		return err
 	}
-	points, err := Points(ctx, at)
+	last, err := unchangedLastPoints(ctx, source, restored)
 	if err != nil {
 		return err
+	}
+	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
+		destination, err := place.Open(ctx, s.cfg.Place(s.cfg.To), false)
+		if err == nil {
+			_, err = unchangedLastPoints(ctx, destination, restored)
+		}
+		if err != nil && !errors.Is(err, place.ErrNotThere) {
+			return err
+		}
+	}
+	return checkNoPointFollows(ctx, source, last)
+}
+
+// unchangedLastPoints returns the last point of each lineage in a place. It fails if the restore has not seen one.
+func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.RestoreInfo) ([]Point, error) {
+	points, err := Points(ctx, at)
+	if err != nil {
+		return nil, err
 	}
 	last, err := LastPoints(ctx, at, points)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, p := range last {
 		if !slices.Contains(restored.LastPoints, p.Name()) {
-			return fmt.Errorf("the original has added points since the restore, the last at %s: stop the original, "+
-				"and restore again to get its changes", p.Time.Format(time.RFC3339))
+			return nil, fmt.Errorf("it seems that the original has added points since the restore, because %s ends "+
+				"with another point, of %s: stop the original, and restore from there to get its changes",
+				at, p.Time.Format(time.RFC3339))
 		}
+	}
+	return last, nil
+}
+
+// checkNoPointFollows fails unless the writer of each last point has stopped, or its next point is overdue. Without a
+// schedule no point is ever overdue, so only a younger lineage shows that such a writer has been replaced.
+func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point) error {
+	for i, p := range last {
 		file, err := readPoint(ctx, at, p.Name(), p.size)
 		if err != nil {
 			return err
 		}
-		if left := 2*time.Duration(file.IntervalNs) - time.Since(p.Time).Abs(); left > 0 {
+		switch left := 2*time.Duration(file.IntervalNs) - time.Since(p.Time).Abs(); {
+		case file.Stopped:
+		case file.IntervalNs == 0 && i == len(last)-1:
+			return errors.New(`the last point was made by "ozone backup run", so the backup cannot show whether ` +
+				"the original still writes")
+		case left > 0:
 			return fmt.Errorf("the last point is so new that the original may still write: try again in %s",
 				(left + time.Second).Truncate(time.Second))
 		}

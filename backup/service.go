@@ -140,8 +140,8 @@ func (s *Service) step(ctx, regular context.Context) error {
 	if regular.Err() == nil && w.CheckDue() {
 		s.checked = s.check(regular, w)
 	}
-	if w.interval = s.cfg.Interval; regular.Err() != nil {
-		w.interval, s.checked = 0, nil
+	if w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil; w.stopped {
+		s.checked = nil
 	}
 	began, err := time.Now(), s.checked
 	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {

@@ -58,6 +58,7 @@ type Writer struct {
 	interval time.Duration // until the next round; 0: none is planned
 
 	locks      bool        // the place has object lock
+	stopped    bool        // see backuppb.Point
 	keyVersion string      // see backuppb.Point
 	locked     atomic.Bool // this Writer has written a point with locks
 
@@ -304,7 +305,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if !point.IsBase() {
 		lost = append(lost, w.lost...)
 	}
-	file.Lost, file.IntervalNs = uint64(len(lost)), int64(w.interval)
+	file.Lost, file.IntervalNs, file.Stopped = uint64(len(lost)), int64(w.interval), w.stopped
 	catalog, excess := w.catalog, w.excess+size
 	if file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]; point.IsBase() {
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2

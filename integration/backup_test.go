@@ -161,7 +161,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	check(t, os.Rename(usb, usb+".away"))
 	p.check(store.endpoint)
 	check(t, os.Rename(usb+".away", usb))
-	admin.awaitOutput("backup resume", "not a trial any more")
+	admin.run("backup resume --force", "not a trial any more") // the last point may be that of "backup run"
 	admin.awaitOutput("backup list "+usb, "of the store that was restored")
 	admin.refuses("backup forget", "still runs")
 	admin.awaitPassedCheck()
@@ -263,7 +263,7 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 	admin.run("backup restore " + dir + "/usb " + dir + "/new{1...4}")
 	store, admin = start("/new{1...4}", "-D", "mini.backup.from="+dir+"/usb")
 	const advice = `"ozone replicate resync photos"`
-	admin.run("backup resume", advice)
+	admin.run("backup resume --force", advice)
 	admin.run("replicate ls photos", "not checked", advice)
 	admin.awaitStatus("nothing is known to be complete", advice)
 	admin.refuses("replicate wait photos", advice)
@@ -425,12 +425,30 @@ func TestRehearsal(t *testing.T) {
 	original.refuses("backup restore "+usb+" "+dir+"/new --point 1-none", "no such point")
 	original.run("backup restore " + usb + " " + dir + "/new --point " + first)
 	restored := newOperator(t, "--om", startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.to="+usb).om)
+	restored.refuses("backup resume", "cannot show whether the original still writes")
 	original.run("backup run " + usb)
 	restored.refuses("backup resume", "has added points since the restore")
 	restored.run("backup resume --force")
 }
 
-// TestOneBucketIsBroughtBack restores deleted versions into the running store, in secure mode.
+// The store is restored from a copy of the backup, and is going to write to the place that its original still uses.
+func TestResumeLooksAtBothPlaces(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	live, copied := dir+"/live", dir+"/copy"
+	original := newOperator(t, "--om", startLocal(t, dir+"/old").om, "-D", backupPassword)
+	original.run("backup run --new " + live)
+	check(t, os.CopyFS(copied, os.DirFS(live)))
+	original.run("backup run " + live)
+	original.run("backup restore " + copied + " " + dir + "/new")
+	for to, objection := range map[string]string{live: "has added points", dir + "/empty": "cannot show whether"} {
+		store := startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+copied, "-D", "mini.backup.to="+to)
+		newOperator(t, "--om", store.om).refuses("backup resume", objection)
+		check(t, store.interrupt())
+	}
+}
+
+// TestOneBucketIsBroughtBack restores a deleted bucket into the running store, in secure mode.
 func TestOneBucketIsBroughtBack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -440,18 +458,18 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 	p := newPhotos(admin, store.endpoint)
 	p.add(store.endpoint, 100<<10, 300<<10, 5)
 	admin.run("backup run --new " + dir + "/usb")
-	for v := range p.versions {
-		if v[0] == "2" { // it must not be added a second time
-			continue
-		}
-		check(t, p.client(store.endpoint).RemoveObject(t.Context(), "photos", v[0], minio.RemoveObjectOptions{VersionID: v[1]}))
-	}
-	p.add(store.endpoint, 1, 2, 3)
 	command := "-D " + backupPassword + " backup restore " + dir + "/usb --endpoint " + store.endpoint + " --bucket "
 	admin.refuses(command+"unknown", "in the point of")
-	cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "ozone"), strings.Fields(command+"photos")...)
-	cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+p.secret)
-	if out, err := cmd.CombinedOutput(); err != nil {
+	restore := func() ([]byte, error) {
+		cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "ozone"), strings.Fields(command+"photos")...)
+		cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+p.secret)
+		return cmd.CombinedOutput()
+	}
+	if out, err := restore(); err == nil || !bytes.Contains(out, []byte("bucket photos exists")) {
+		t.Fatalf("while the bucket exists: %v: %s", err, out)
+	}
+	admin.run("sh bucket delete -r -y /s3v/photos")
+	if out, err := restore(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	p.check(store.endpoint)

@@ -134,7 +134,7 @@ func newResumeCommand(s *cli.Session) *cobra.Command {
 		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again, and
 fill its disks. The original must not run any more: the command refuses if the backup has gained
 restore points since the restore, or if its last restore point is so new that the next one may
-still come.
+still come. A restore point of "ozone backup run" says nothing about that, and needs --force.
 
 The changes that were waiting for a replication target at the time of the backup are sent again.
 At a target without versions they could replace or delete newer objects, so the command then

@@ -42,8 +42,8 @@ sends no events and applies no lifecycle rules. It fills its disks after "resume
   ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster
 
 With --bucket, the command instead copies one bucket into a running store, for which it takes
-the key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. What clients have written since the
-restore point stays.
+the key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. That store must not have a bucket of
+this name. Lifecycle and replication rules are not restored.
 
   ozone backup restore /mnt/usb/store1 --bucket photos --endpoint http://localhost:9000`
 

@@ -52,8 +52,8 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 	}
 	from.URL = trial.Endpoint()
 	copied, err := r.importBucket(ctx, from)
-	return r.Done(err, "Bucket %s has all versions of %s again; %d were copied. Newer versions and delete markers "+
-		"have stayed.\n", r.bucket, timeOf(point.Point), copied)
+	return r.Done(err, "Bucket %s has all versions of %s again; %d were copied.\n",
+		r.bucket, timeOf(point.Point), copied)
 }
 
 // trialSettings returns the settings of a trial that reads a backup, and has a root user. Of the user's settings, which
@@ -104,13 +104,13 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint) (c
 	// A trial has the id of its original, and the owner of a bucket may not read its quota.
 	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}
 	err := s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
-		Accept: accepted, Report: report}, &progress)
+		Restore: true, Accept: accepted, Report: report}, &progress)
 	switch {
 	case err != nil && !errors.Is(err, s3import.Incomplete):
 		return 0, err
 	case differences > 0:
-		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the point as listed above. Delete newer "+
-			"objects and settings that are in the way, and repeat the command")
+		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the point as listed above. To start "+
+			"again, delete the bucket and repeat the command")
 	}
 	return progress.Copied.Load(), nil
 }

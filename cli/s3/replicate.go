@@ -3,7 +3,9 @@ package s3
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -154,13 +156,26 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target) error {
 		case now.Failed > 0:
 			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
 				now.Failed, name)
-		case now.Doubt != "":
-			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
-		case now.LeftOut > 0:
-			return ozerr.Wrap(ozerr.Unavailable, replication.CheckLeftOut(ctx, c, now), "%s", name)
 		default:
-			return nil
+			return ozerr.Wrap(ozerr.Unavailable, checkUnqueued(ctx, c, now), "%s", name)
 		}
 	}
 	return ctx.Err()
+}
+
+// checkUnqueued fails if a target may lack changes although none waits.
+func checkUnqueued(ctx context.Context, c cli.Cluster, t client.Target) error {
+	all, err := c.ListTargets(ctx, t.Source) // only this call reports lost deletions
+	switch {
+	case err != nil:
+		return err
+	case t.Doubt != "":
+		return errors.New(t.Doubt)
+	case slices.ContainsFunc(all, func(listed client.Target) bool { return listed.ID == t.ID && listed.LostDeletions }):
+		return errors.New("the target may still have versions whose deletions were evicted here before they were " +
+			"sent: compare the buckets, delete those versions there, then remove the target and add it again")
+	case t.LeftOut > 0:
+		return replication.CheckLeftOut(ctx, c, t)
+	}
+	return nil
 }

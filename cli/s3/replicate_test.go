@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"crypto/md5"
 	"fmt"
 	"strings"
@@ -95,4 +96,24 @@ func TestWaitFailsForWhatAnUndoneRuleHasMissed(t *testing.T) {
 	s.check(s.UndoSettings(ctx, target.Source, client.UndoOptions{At: client.Moment{Index: before.Generation}}, false))
 	s.wantResync(target)
 	s.check(s.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket("two"), Key: "meanwhile"}, ""))
+}
+
+// afterEviction is a store that has evicted deletions which were not sent.
+type afterEviction struct{ *sites }
+
+func (s afterEviction) ListTargets(ctx context.Context, ref client.BucketRef) ([]client.Target, error) {
+	targets, err := s.sites.ListTargets(ctx, ref)
+	for i := range targets {
+		targets[i].LostDeletions = true
+	}
+	return targets, err
+}
+
+func TestWaitFailsAfterUnsentDeletionsWereEvicted(t *testing.T) {
+	t.Parallel()
+	s := newSites(t, true, "one", "two")
+	err := awaitTarget(t.Context(), afterEviction{s}, s.replicate("one", "two"))
+	if err == nil || !strings.Contains(err.Error(), "evicted") {
+		t.Errorf("the wait has returned %v", err)
+	}
 }

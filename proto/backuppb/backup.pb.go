@@ -105,7 +105,8 @@ type Point struct {
 	Metadata    []*Pack `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty"`
 	MetadataEnd []byte  `protobuf:"bytes,6,opt,name=metadata_end,json=metadataEnd,proto3" json:"metadata_end,omitempty"`
 	Lost        uint64  `protobuf:"varint,11,opt,name=lost,proto3" json:"lost,omitempty"`                               // pieces that the point lacks, because the store could not read them
-	IntervalNs  int64   `protobuf:"varint,14,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"` // after which the writer makes its next round; 0: this round was its last one
+	IntervalNs  int64   `protobuf:"varint,14,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"` // after which the writer makes its next round; 0: it has no schedule
+	Stopped     bool    `protobuf:"varint,15,opt,name=stopped,proto3" json:"stopped,omitempty"`                         // the writer made this point while it was stopping, and served no clients any more
 	// Only in a base:
 	Secure         bool   `protobuf:"varint,7,opt,name=secure,proto3" json:"secure,omitempty"`
 	SecretKey      []byte `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`                // om's, in secure mode
@@ -203,6 +204,13 @@ func (x *Point) GetIntervalNs() int64 {
 		return x.IntervalNs
 	}
 	return 0
+}
+
+func (x *Point) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 func (x *Point) GetSecure() bool {
@@ -420,7 +428,7 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
 	"\x06sealed\x18\x03 \x01(\fR\x06sealed\x12\x1a\n" +
-	"\breplaces\x18\x04 \x03(\fR\breplaces\"\xba\x03\n" +
+	"\breplaces\x18\x04 \x03(\fR\breplaces\"\xd4\x03\n" +
 	"\x05Point\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
@@ -430,7 +438,8 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\fmetadata_end\x18\x06 \x01(\fR\vmetadataEnd\x12\x12\n" +
 	"\x04lost\x18\v \x01(\x04R\x04lost\x12\x1f\n" +
 	"\vinterval_ns\x18\x0e \x01(\x03R\n" +
-	"intervalNs\x12\x16\n" +
+	"intervalNs\x12\x18\n" +
+	"\astopped\x18\x0f \x01(\bR\astopped\x12\x16\n" +
 	"\x06secure\x18\a \x01(\bR\x06secure\x12\x1d\n" +
 	"\n" +
 	"secret_key\x18\b \x01(\fR\tsecretKey\x12'\n" +

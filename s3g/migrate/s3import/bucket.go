@@ -74,6 +74,8 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	}
 	if b.exists, err = b.to.Core.BucketExists(ctx, b.name); err == nil && !b.exists {
 		err = b.found(ctx, b.difference(Missing), func() error { return b.create(ctx) })
+	} else if err == nil && b.Restore && !b.checking {
+		return b.refuseExisting()
 	}
 	b.versioning, b.locked = versioningStatus(versioning), lock != nil
 	if b.versioned = b.versioning != ""; err == nil && b.exists && !b.checking {

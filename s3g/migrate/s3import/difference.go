@@ -72,11 +72,24 @@ func accepted(lines []string, d Difference) bool {
 	})
 }
 
+// mayFix reports whether the options allow the import to remove a difference.
+func (im *importer) mayFix(d Difference) bool {
+	switch d.Kind {
+	case Outdated:
+		return !im.Restore
+	case Different:
+		return im.Overwrite
+	case Extra:
+		return im.Delete && !d.Accepted
+	}
+	return true
+}
+
 // found handles a difference: the first pass of an import calls fix if the options allow it, and the check reports
 // the difference. fix is nil if nothing can remove it. The error is errChanged, or means that the import must stop.
 func (im *importer) found(ctx context.Context, d Difference, fix func() error) error {
 	d.Accepted = accepted(im.Accept, d)
-	fixes := fix != nil && (d.Kind != Different || im.Overwrite) && (d.Kind != Extra || (im.Delete && !d.Accepted))
+	fixes := fix != nil && im.mayFix(d)
 	switch {
 	case im.checking:
 		if why := im.whyLeft(d, fixes); why != "" {

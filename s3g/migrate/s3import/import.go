@@ -49,6 +49,8 @@ type Options struct {
 	Overwrite bool
 	// Delete removes the users, policies, settings, buckets and copies of versions that the source does not have.
 	Delete bool
+	// Restore means that the source is an earlier state of the destination. See restore.go.
+	Restore bool
 	// Accept are differences, as Difference.String returns them, with which the import is complete. Delete does
 	// not remove them. A line that ends with * stands for all that begin like it.
 	Accept []string

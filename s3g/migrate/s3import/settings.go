@@ -63,6 +63,9 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	if err != nil {
 		return err
 	}
+	if b.Restore && (want != nil || omitted != nil) && !b.restoresSetting(d, want) {
+		return nil
+	}
 	for _, part := range omitted {
 		d := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
 		if err := b.found(ctx, d, nil); err != nil {

@@ -1,0 +1,104 @@
+package s3import_test
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+)
+
+// newRestore returns stores whose source has the public bucket "docs", with the object "key".
+func newRestore(t *testing.T) *stores {
+	s := newStores(t)
+	s.options.Restore, s.options.Buckets = true, []string{"docs"}
+	s.makeBucket("docs", false)
+	put(t, s.from, "docs", "key", "old", minio.PutObjectOptions{})
+	const public = `{"Version":"2012-10-17","Statement":[
+		{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::docs/*"}]}`
+	if err := s.from.SetBucketPolicy(t.Context(), "docs", public); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// watchSource calls f before each request to the source.
+func (s *stores) watchSource(f func(http.ResponseWriter, *http.Request) (answered bool)) {
+	source := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.from.EndpointURL().Host})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !f(w, r) {
+			source.ServeHTTP(w, r)
+		}
+	}))
+	s.t.Cleanup(server.Close)
+	s.options.From.URL = server.URL
+}
+
+func TestRestoreLeavesAnExistingBucketAlone(t *testing.T) {
+	t.Parallel()
+	s := newRestore(t)
+	if err := s.to.MakeBucket(t.Context(), "docs", minio.MakeBucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.run(t.Context()); err == nil || !strings.Contains(err.Error(), "bucket docs exists") {
+		t.Errorf("the restore has returned %v", err)
+	}
+	policy, err := s.to.GetBucketPolicy(t.Context(), "docs")
+	if objects := listing(t, s.to, "docs"); minio.ToErrorResponse(err).Code != "NoSuchBucketPolicy" || objects != nil {
+		t.Errorf("the bucket has the policy %q and the objects %q: %v", policy, objects, err)
+	}
+}
+
+func TestRestoreKeepsAReplicaThatArrivesMeanwhile(t *testing.T) {
+	t.Parallel()
+	s := newRestore(t)
+	replicate := sync.OnceFunc(func() {
+		o := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
+			ReplicationRequest: true, ReplicationStatus: minio.ReplicationStatusReplica, SourceMTime: time.Now(),
+		}}
+		put(t, s.to, "docs", "key", "newer", o)
+	})
+	s.watchSource(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/docs/key" {
+			replicate()
+		}
+		return false
+	})
+	s.differs("note on setting policy", "outdated object docs/key")
+	if got := listing(t, s.to, "docs"); len(got) != 1 || !strings.HasPrefix(got[0], "key 5 ") {
+		t.Errorf("the bucket has %q", got)
+	}
+}
+
+func TestRestoreNamesTheSettingsToLookAt(t *testing.T) {
+	t.Parallel()
+	s := newRestore(t)
+	rules := []lifecycle.Rule{{ID: "all", Status: "Enabled", Expiration: lifecycle.Expiration{Days: 1}}}
+	if err := s.from.SetBucketLifecycle(t.Context(), "docs", &lifecycle.Configuration{Rules: rules}); err != nil {
+		t.Fatal(err)
+	}
+	s.watchSource(func(w http.ResponseWriter, r *http.Request) bool {
+		asked := r.URL.Query().Has("replication")
+		if asked {
+			_, _ = io.WriteString(w, "<ReplicationConfiguration><Rule/></ReplicationConfiguration>")
+		}
+		return asked
+	})
+	s.must()
+	s.same("docs")
+	want := []string{"note on setting lifecycle", "note on setting policy", "note on setting replication"}
+	if !slices.EqualFunc(s.problems, want, strings.HasPrefix) {
+		t.Errorf("the restore has reported %q", s.problems)
+	}
+	if got, err := s.to.GetBucketLifecycle(t.Context(), "docs"); err == nil {
+		t.Errorf("the restored objects expire: %+v", got)
+	}
+}
