@@ -19,9 +19,9 @@ import (
 
 func newID() string { return strings.ToLower(rand.Text()[:10]) }
 
-// create gives labels to the disks of a new store, or of one that had a single folder. It can be interrupted at any
-// time: a server with one folder refuses the folders from the first step on, the first complete label decides, and the
-// old om is deleted only afterwards (see DropOldOM).
+// create labels the disks of a new store, or of a store that had a single folder. It is safe to interrupt at any time:
+// after the first step a single-folder server refuses the folders, the first complete label is the commit point, and
+// the old om's state is deleted only after that point (see DropOldOM).
 func (s *Set) create(ctx context.Context) error {
 	disks := s.all()
 	if err := checkInitialDisks(disks); err != nil {
@@ -32,7 +32,7 @@ func (s *Set) create(ctx context.Context) error {
 		return err
 	}
 	now := state{Store: newID()}
-	for _, d := range disks { // an attempt before may have got as far as a label
+	for _, d := range disks { // an interrupted attempt may have written a label
 		now.Store, now.Cluster = cmp.Or(d.label.Store, now.Store), cmp.Or(now.Cluster, d.cluster)
 		s.auth.meet(d.label)
 	}
@@ -115,8 +115,8 @@ func (b firstBase) AddBasePart(index uint64, n int, part []byte, last bool) erro
 	return b.set.addBasePart(b.ctx, index, n, part, last)
 }
 
-// beginJournal writes a new journal to some of the disks, which must have none, and then the labels. It begins with
-// the state of the om in dir, unless that is "".
+// beginJournal writes a new journal to some of the disks, and then writes the labels. The disks must not have a journal
+// yet. If dir is not "", the journal starts with the state of the om in dir.
 func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error {
 	s.journal = journal{files: map[string]int64{}, tail: logName(1), current: map[*Disk]bool{}}
 	s.auth.state.Journal = nil

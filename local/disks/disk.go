@@ -14,11 +14,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
-// patience says how long disks may take.
+// patience holds the timeouts for disk operations.
 type patience struct {
-	lag     time.Duration // behind the other copies of the journal, if it is the only one that lags and others remain
-	longLag time.Duration // behind them otherwise; also for Do on a disk that is awake
-	limit   time.Duration // for any operation; a disk that sleeps needs about half of it to wake up
+	lag     time.Duration // how long a single copy of the journal may lag, if at least two others have succeeded
+	longLag time.Duration // how long copies may lag otherwise; also the timeout of Do on a disk that is awake
+	limit   time.Duration // the timeout of any operation; a sleeping disk needs about half of it to spin up
 	awake   time.Duration // after an operation, a disk is taken to be awake for this long
 }
 
@@ -30,7 +30,7 @@ func defaultPatience() patience {
 // Disk is the owner of a folder, from the time when it is examined until its disk fails or goes away. A disk that
 // returns gets a new owner.
 //
-// A call to a disk may never return. So the owner runs its operations one after the other in goroutines of their own,
+// A call to a disk may never return. The Disk therefore runs its operations in sequence, each in a separate goroutine,
 // and callers wait with a deadline (see each). Nothing waits for the goroutine of an operation that is overdue.
 type Disk struct {
 	Path string
@@ -41,21 +41,21 @@ type Disk struct {
 	lock *dirlock.Lock
 
 	// Only operations use these.
-	log         *os.File // the end of the journal
+	log         *os.File // the newest log file of the journal
 	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
 
 	watching atomic.Bool
 	full     atomic.Bool // for tests: store finds no room
 
 	mu             sync.Mutex
-	id             string        // of the member that it is; "" if it is none, or not known yet
+	id             string        // the member id; "" if the disk is not a member or is not identified yet
 	examined       bool          // the first operation has ended
 	last           chan struct{} // closed when the last operation has ended
 	used           time.Time     // when a caller last got an answer
 	overdue        int           // operations for which callers have stopped waiting
 	ended          error         // why the folder is not used
-	retry          time.Time     // when it is examined again; zero: when it changes
-	pause          time.Duration // before that, after a failure
+	retry          time.Time     // when to examine the folder again; zero means only after it changes
+	pause          time.Duration // the delay between a failure and the retry
 	changed        bool
 	capacity, free uint64
 }
@@ -78,14 +78,14 @@ func (d *Disk) answers() bool {
 	return d.overdue == 0
 }
 
-// Ended returns why this owner will never use the disk again, nil if it may.
+// Ended returns why this Disk is permanently out of use, or nil if it is not.
 func (d *Disk) Ended() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.ended
 }
 
-// ID returns the id of the member that the disk is, "" if it is none.
+// ID returns the disk's member id, or "" if the disk is not a member.
 func (d *Disk) ID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -127,7 +127,7 @@ func (d *Disk) release() {
 	}
 }
 
-// start runs f after all earlier operations. The channel is closed when it has ended.
+// start runs f after all earlier operations. The channel is closed when f has returned.
 func (d *Disk) start(f func()) <-chan struct{} {
 	done := make(chan struct{})
 	d.mu.Lock()
@@ -156,7 +156,7 @@ func (d *Disk) giveUp() {
 	})
 }
 
-// wrote returns the error of a write, and stops using the disk unless it is only full.
+// wrote passes on the error of a write. Any error other than a full disk takes the disk out of use.
 func (d *Disk) wrote(err error) error {
 	if err != nil && !isFull(err) {
 		d.Fail(err)
@@ -181,8 +181,8 @@ type outcome[T any] struct {
 }
 
 // each runs f on the disks at the same time, and returns one outcome for each, in any order. A disk that takes longer
-// than p.limit gets errNoAnswer. With hurry, so does one that is awake and lags behind the first success. f may then
-// still run, so it must not use memory that the caller changes.
+// than p.limit gets errNoAnswer. If hurry is set, the first success shortens the timeout for the other disks (see
+// forLaggards). After a timeout f may still be running, so it must not use memory that the caller changes.
 func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f func(*Disk) (T, error)) []outcome[T] {
 	answers, waiting := make(chan outcome[T], len(disks)), make(map[*Disk]bool, len(disks))
 	for _, d := range disks {
@@ -222,8 +222,9 @@ func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f f
 	return all
 }
 
-// forLaggards returns how long to wait for disks, of which the map says whether they were asleep. To go on without a
-// disk that is only busy costs a copy, so it is done quickly only if that leaves two.
+// forLaggards returns how long to wait for the remaining disks. good counts the successes so far, and waiting says for
+// each remaining disk whether it was asleep. Dropping a disk that is merely busy costs a copy of the journal, so the
+// short timeout applies only if a single disk lags and at least two copies remain.
 func (p patience) forLaggards(good int, waiting map[*Disk]bool) time.Duration {
 	for _, asleep := range waiting {
 		if asleep {
@@ -283,10 +284,10 @@ func syncFile(root *os.Root, name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// Folder returns an owner for a folder that is no disk of the store, for Do.
+// Folder returns a Disk for a folder outside the store, so that Do can access the folder with a timeout.
 func Folder(path string) *Disk { return &Disk{Path: path, examined: true} }
 
-// Asleep reports whether a disk has had no operation for so long that Do allows it the time to wake up.
+// Asleep reports whether a disk has been idle for so long that Do allows it extra time to spin up.
 func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.o.patience) }
 
 // Do runs f as an operation of a disk, and fails if the disk does not answer soon. f may then still run.

@@ -33,14 +33,14 @@ const (
 // listText is the content of the ListFile.
 const listText = "This folder is one of several disks of a store.\n"
 
-// contents is what a folder had when it was examined.
+// contents describes what was found in a folder when it was examined.
 type contents struct {
 	label         label  // zero if there is none, or if it is damaged
 	cluster, node string // of its datanode
-	hasOM         bool   // it has the state of an om with a log of its own
+	hasOM         bool   // the folder has the state of an om with a log of its own
 	keys          map[string][]byte
 	markedNew     bool
-	others        []string // names of its entries, unless a store on several disks has written to it
+	others        []string // the folder's entries; nil if a store on several disks has written to the folder
 	minIO         bool
 	unmounted     error  // see CheckMounted
 	resolved      string // the path without symbolic links
@@ -52,8 +52,8 @@ type contents struct {
 // blank reports whether the folder has no trace of a store.
 func (c *contents) blank() bool { return c.label.Generation == 0 && c.node == "" && !c.hasOM }
 
-// checkEmpty returns an error if a blank folder has files of somebody else. A datanode or om that was still running
-// when its disk went away may have left a folder.
+// checkEmpty returns an error if a blank folder contains files that do not belong to the store. A datanode or om that
+// was still running when its disk went away may have left a folder.
 func (c *contents) checkEmpty() error {
 	for _, name := range c.others {
 		harmless := slices.Contains([]string{"lost+found", "in_use.lock", ListFile + ".tmp", firstDir}, name)
@@ -64,7 +64,7 @@ func (c *contents) checkEmpty() error {
 	return nil
 }
 
-// checkNames returns an error if the store would overwrite or delete files of somebody else.
+// checkNames returns an error if the store would overwrite or delete files that do not belong to it.
 func (c *contents) checkNames() error {
 	for _, name := range c.others {
 		if name == labelFile || name == journalDir || (name == ListFile && c.blank()) {
@@ -74,7 +74,8 @@ func (c *contents) checkNames() error {
 	return nil
 }
 
-// place tells one folder from another that has the same path at another time. It is zero if there is no folder.
+// place identifies a folder, to detect when a different folder appears at the same path. It is zero if the path does
+// not exist.
 type place struct {
 	device, inode uint64
 	isDir         bool
@@ -177,7 +178,7 @@ func (d *Disk) read() (err error) {
 	}
 	_, missing := os.Stat(filepath.Join(d.Path, oldOM, "log"))
 	d.hasOM = missing == nil
-	// A datanode whose ids cannot be read says so itself when it starts.
+	// Errors are ignored here, because the datanode reports unreadable ids when it starts.
 	d.cluster, _ = datanode.ClusterOf(filepath.Join(d.Path, firstDir))
 	d.node, _ = datanode.IDOf(filepath.Join(d.Path, firstDir))
 	return err
@@ -219,13 +220,14 @@ func (d *Disk) watch() {
 	}()
 }
 
-// The pause before a disk that has failed is tried again doubles from the first of these to the second.
+// The delay before a failed disk is retried starts at shortestPause and doubles up to longestPause.
 const (
 	shortestPause = time.Minute
 	longestPause  = time.Hour
 )
 
-// successor returns a new owner for the path if this one has ended and it is time to look again, otherwise nil.
+// successor returns a new Disk for the same path if d has ended and the folder is due to be examined again. Otherwise
+// it returns nil.
 func (d *Disk) successor() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -7,8 +7,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 )
 
-// Files returns the file system for the datanodes of the disk. They use paths, which lead to another disk after a swap.
-// So each use of a path fails if the folder is not the one that was examined. Open files stay on their disk.
+// Files returns the file system for the datanodes of the disk. Datanodes open files by path, and after a disk swap the
+// same path leads to another disk. Every call that takes a path therefore fails if the folder is not the one that was
+// examined. Open files stay on their disk.
 func (d *Disk) Files() vfs.FS { return files{d: d} }
 
 type files struct {
@@ -48,7 +49,8 @@ func (f files) Remove(name string) error  { return f.do(func() error { return f.
 func (f files) MkdirAll(dir string) error { return f.do(func() error { return f.fs.MkdirAll(dir) }) }
 func (f files) SyncDir(dir string) error  { return f.do(func() error { return f.fs.SyncDir(dir) }) }
 
-// Lock hides the file of the lock. A datanode would watch it, and end the whole process after a swap.
+// Lock returns a plain io.Closer that hides the lock file. Otherwise the datanode would watch that file, and would
+// terminate the whole process after a disk swap.
 func (f files) Lock(name string) (io.Closer, error) {
 	lock, err := get(f, f.fs.Lock, name)
 	if err != nil {

@@ -13,11 +13,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// checkNoneAdded keeps a new store from being created if the folders are all blank, but disks exist that were added to
-// a store with these folders. Only a label could name them, so it searches the machine, see searchPatterns.
+// checkNoneAdded refuses to create a new store in blank folders if they belonged to an earlier store whose added disks
+// still exist. Only labels record added disks, and blank folders have no label, so the machine is searched instead (see
+// searchPatterns).
 //
-// What it finds is never used: it may be a backup copy, or have been planted by another user. A place that hangs gets
-// a warning and does not stop the start, because most are unrelated network mounts, and a new store destroys nothing.
+// A disk found in this way is never used, because it may be a backup copy or may have been planted by another user. A
+// path that hangs only causes a warning: most such paths are unrelated network mounts, and a new store destroys
+// nothing.
 func (s *Set) checkNoneAdded(ctx context.Context) error {
 	if slices.ContainsFunc(s.answering(), func(d *Disk) bool { return !d.blank() }) {
 		return nil
@@ -26,7 +28,7 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 	for _, pattern := range s.searchPatterns() {
 		places = append(places, Folder(pattern))
 	}
-	paths := map[string]string{} // by the id of the disk, which may be visible at several
+	paths := map[string]string{} // by disk id, because a disk may be visible at several paths
 	slow := time.AfterFunc(s.o.patience.lag, func() {
 		s.o.Log.Warn().Msgf("the folders are empty; searching the mounts for up to %s for disks of an earlier store",
 			s.o.patience.limit)
@@ -47,8 +49,8 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 		"empty these too", strings.Join(found, " "))
 }
 
-// searchPatterns returns where checkNoneAdded looks: at paths like those of the folders, which is /mnt/*/data for
-// /mnt/a/data and /mnt/b/data, at all mount points, and directly below these.
+// searchPatterns returns the glob patterns that checkNoneAdded searches: paths that resemble the store's folders
+// (/mnt/*/data for /mnt/a/data and /mnt/b/data), all mount points, and the folders directly below mount points.
 func (s *Set) searchPatterns() []string {
 	like, other := strings.Split(s.o.Paths[0], "/"), strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
 	for i := range like {

@@ -14,12 +14,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// Journal is om's use of the journal. It implements raftnode.Journal. While too few disks work or have room, its
-// methods wait for them. Only one Journal may be in use at a time.
+// Journal is om's handle to the journal. It implements raftnode.Journal. While too few disks work or have room, its
+// methods block. Only one Journal may be in use at a time.
 //
 // Invariant: Append returns only when every disk that the committed label names for the journal has synced the record.
-// A disk that has not is first removed from the label, as far as replaceCopies allows that. So any one of these disks
-// has all acknowledged entries.
+// A disk that fails to sync the record is first removed from the label, as far as replaceCopies allows that. So each
+// disk that the label names has all acknowledged entries.
 type Journal struct {
 	set *Set
 	ctx context.Context
@@ -31,7 +31,8 @@ func (s *Set) Journal(ctx context.Context) Journal { return Journal{s, ctx} }
 // retryPause is the time between two attempts to write the journal while too few disks work.
 const retryPause = 500 * time.Millisecond
 
-// durably runs f when all named copies are current, and returns when they are so again.
+// durably waits until all copies that the label names are current, and runs f. If f succeeds, durably waits until all
+// named copies are current again.
 func (j Journal) durably(f func(*journal) error) error {
 	if err := j.lockDurable(); err != nil {
 		return err
@@ -73,7 +74,7 @@ func (s *Set) durable() bool { return !s.auth.open && len(s.copies()) == len(s.a
 // copies returns the disks that the label names for the journal, and that work and are current.
 func (s *Set) copies() []*Disk { return s.journal.currentOf(s.working(s.auth.state.Journal)) }
 
-// onCopies runs f on the current copies. Then only those on which it has succeeded are current.
+// onCopies runs f on the current copies. A copy stays current only if f succeeds on it.
 func (s *Set) onCopies(ctx context.Context, hurry bool, f func(*Disk) error) {
 	copies := s.copies()
 	clear(s.journal.current)
@@ -174,7 +175,7 @@ func (j Journal) BasePart(previous bool, n int) ([]byte, error) {
 	return slices.Concat(m.data...), err
 }
 
-// read returns the file that choose names, nothing if that is "".
+// read returns the file whose name choose returns. The result is empty if the name is "".
 func (j Journal) read(choose func(*journal) string) (m merged, err error) {
 	var name string
 	var size int64
@@ -195,8 +196,8 @@ func (j Journal) read(choose func(*journal) string) (m merged, err error) {
 	return m, err
 }
 
-// replaced reports whether one of the files is no part of the journal any more. Files are read without Set.writing, so
-// a new base may delete one meanwhile, which must not pass for damage.
+// replaced reports whether any of the files is no longer part of the journal. Files are read without holding
+// Set.writing, so a new base may delete a file during a read. That must not be mistaken for damage.
 func (s *Set) replaced(ctx context.Context, names ...string) bool {
 	if s.writing.LockContext(ctx) != nil {
 		return false
@@ -222,7 +223,7 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		if index <= files.base() {
 			return fmt.Errorf("there is a base at entry %d already", files.base())
 		}
-		files.trim() // what an earlier attempt has left
+		files.trim() // drop the leftovers of an earlier attempt
 		if !s.hasRoomForBase() {
 			files.dropPrevious() // for the next attempt
 			s.prune(s.copies())
@@ -230,7 +231,7 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		}
 	}
 	content, copies := appendRecord(nil, name, index, part), s.copies()
-	if len(copies) < len(s.auth.state.Journal) { // it may answer again, and would count as current
+	if len(copies) < len(s.auth.state.Journal) { // the absent disk could return and still count as current
 		return errors.New("a disk with the metadata has just dropped out")
 	}
 	err := onAll(ctx, s.o.patience, copies, func(d *Disk) error {
@@ -269,7 +270,8 @@ func (j *journal) fitsOn(d *Disk) bool {
 	return free >= uint64(base+log)+spareBytes
 }
 
-// makeRoomOn gives up the previous base if a disk has no room for it. Another copy is worth more.
+// makeRoomOn drops the previous base if the whole journal does not fit on a disk. An additional copy of the journal is
+// worth more than the previous base.
 func (j *journal) makeRoomOn(d *Disk) {
 	needed := uint64(spareBytes)
 	for _, size := range j.files {

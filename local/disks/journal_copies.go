@@ -21,8 +21,8 @@ import (
 
 var errDamaged = errors.New("is damaged in all copies of the metadata")
 
-// wantedCopies returns how many copies the journal of a store with so many disks has: one more than the number of disks
-// whose loss the objects survive, with the largest scheme that is usual for this number.
+// wantedCopies returns how many copies of the journal a store needs: one more than the number of disk losses that its
+// objects survive. That number is the highest parity that is usual for so many disks, or the user's parity if higher.
 func wantedCopies(disks, parity int) int {
 	usual := 2
 	switch {
@@ -64,8 +64,8 @@ func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all [
 	return all, m, bad
 }
 
-// openJournal finds out at the start what the journal contains. The copies may differ in a last write that was not
-// acknowledged. It counts if any copy has it.
+// openJournal determines the contents of the journal at startup. The copies may differ in a final write that was never
+// acknowledged. That write is kept if any copy has it.
 func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 	files, unequal := map[string]int64{}, map[string]bool{}
 	for _, o := range each(ctx, s.o.patience, false, copies, (*Disk).listJournal) {
@@ -133,11 +133,11 @@ func (s *Set) put(ctx context.Context, d *Disk, name string, content []byte) err
 	})
 }
 
-// copyFiles gives a disk those of the files that it does not have in their full size.
+// copyFiles copies to a disk each file that is missing there or has the wrong size.
 func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files map[string]int64) error {
 	listed := each(ctx, s.o.patience, false, []*Disk{to}, func(d *Disk) (map[string]int64, error) {
 		sizes, err := d.listJournal()
-		return sizes, d.wrote(err) // otherwise the disk would pass for a full one
+		return sizes, d.wrote(err) // otherwise the disk would be mistaken for a full disk
 	})[0]
 	if listed.err != nil {
 		return listed.err
@@ -158,8 +158,8 @@ func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files ma
 	return nil
 }
 
-// completeCopies makes the copies on the disks current, and returns those for which that has worked. Each must have
-// nothing but parts of this journal. The caller holds s.writing.
+// completeCopies brings the copies on the disks up to date, and returns the disks on which it has succeeded. The copies
+// must not contain files of any other journal. The caller holds s.writing.
 func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 	j := &s.journal
 	behind := slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool {
@@ -207,8 +207,8 @@ func (s *Set) prune(disks []*Disk) {
 	}
 }
 
-// keepOnly is an operation that deletes the files of a copy except some. The last part of a base
-// says that the base is complete, so it is gone for good before any other part.
+// keepOnly is an operation that deletes all files of a copy except those in keep. The last part of a base marks the
+// base as complete, so that part is durably deleted before any other.
 func (d *Disk) keepOnly(keep []string) error {
 	has, err := d.listJournal()
 	for _, name := range keep {
@@ -229,7 +229,7 @@ func (d *Disk) keepOnly(keep []string) error {
 	return err
 }
 
-// eraseJournal is an operation that deletes a copy, which no committed label may name.
+// eraseJournal is an operation that deletes the disk's copy of the journal. No committed label may name that copy.
 func (d *Disk) eraseJournal() error {
 	d.closeLog()
 	if _, err := d.root.Stat(journalDir); errors.Is(err, fs.ErrNotExist) {
@@ -241,8 +241,8 @@ func (d *Disk) eraseJournal() error {
 	return d.wrote(syncFile(d.root, "."))
 }
 
-// addCopies copies the journal to further disks until it has enough copies, not counting that on the disk leaving,
-// which may be "". Entries are appended meanwhile.
+// addCopies copies the journal to more disks until there are enough copies. leaving is the id of a disk whose copy does
+// not count, or "". Appends continue during the copying.
 func (s *Set) addCopies(ctx context.Context, leaving string) error {
 	if err := s.copying.LockContext(ctx); err != nil {
 		return err
@@ -350,8 +350,8 @@ func (s *Set) noteDamaged(ctx context.Context) {
 	}
 }
 
-// findDeleted completes the copies in which another program has deleted or replaced files. Append does not notice
-// that, because its file stays open. Without a new entry, findDeleted uses no disk.
+// findDeleted completes the copies in which another program has deleted or replaced files. Append does not notice that,
+// because its file stays open. findDeleted accesses the disks only if an entry was appended since its last check.
 func (s *Set) findDeleted(ctx context.Context) {
 	if s.writing.LockContext(ctx) != nil {
 		return
@@ -404,7 +404,7 @@ func (d *Disk) checkFiles(names []string) error {
 	return err
 }
 
-// noteReplacedLog is an operation that finds out whether another file has the name of the open one.
+// noteReplacedLog is an operation that sets logReplaced if the path of the open log file now leads to another file.
 func (d *Disk) noteReplacedLog() {
 	if d.log == nil {
 		return

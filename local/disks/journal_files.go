@@ -27,8 +27,8 @@ type journal struct {
 	tail    string           // name of the newest log file
 	content []byte           // of the tail
 	last    uint64           // index of the last entry
-	listed  uint64           // last, when findDeleted looked at the copies
-	current map[*Disk]bool   // copies that have all of this, synced
+	listed  uint64           // the value of last when findDeleted most recently checked the copies
+	current map[*Disk]bool   // the copies that are up to date and synced
 	asked   int64            // size of the log when a new base was last asked for
 }
 
@@ -38,10 +38,10 @@ const (
 	recordHead  = 4 + 4 + 4 + 8
 	lastPart    = ".last"
 
-	// fileBytes is the size from which a log file is not continued. Files are read and copied as a whole.
+	// fileBytes is the size at which a new log file is started. Files are read and copied as a whole.
 	fileBytes = 1 << 20
-	// minLog is the size in bytes that the log may always have. Beyond that, it may be 1/logShare of the base.
-	// When the tables are built, a byte of the log takes at least four times as long as one of the base.
+	// A new base is due when the log reaches minLog bytes or 1/logShare of the base, whichever is larger. When the
+	// tables are rebuilt, replaying a byte of the log takes at least four times as long as loading a byte of the base.
 	minLog   = 4 << 20
 	logShare = 8
 )
@@ -52,7 +52,7 @@ func basePrefix(index uint64) string { return fmt.Sprintf("base-%020d-", index) 
 
 func partName(index uint64, n int) string { return fmt.Sprintf("%s%06d", basePrefix(index), n) }
 
-// indexOf returns the index in the name of a file. ok is false if it is no file of a journal.
+// indexOf returns the index in the name of a file. ok is false if the file does not belong to a journal.
 func indexOf(name string) (index uint64, ok bool) {
 	part := 0
 	if _, err := fmt.Sscanf(name, "base-%20d-%6d", &index, &part); err == nil {
@@ -62,8 +62,8 @@ func indexOf(name string) (index uint64, ok bool) {
 	return index, err == nil && name == logName(index)
 }
 
-// padded returns the file for the content of the tail. Records overwrite its zeros, so a sync does not have to change
-// the metadata of the file system. When the file is not continued any more, no zeros are left.
+// padded returns the content of the tail, padded with zeros to fileBytes. New records overwrite the zeros, so a sync
+// does not have to update file system metadata. No padding is left by the time the next log file is started.
 func padded(content []byte) []byte {
 	return slices.Concat(content, make([]byte, max(0, fileBytes-len(content))))
 }
@@ -105,8 +105,9 @@ type merged struct {
 	repairs []outcome[string] // the paths of the copies that Set.load has written again
 }
 
-// merge takes each record from a copy in which it is good, until there is none. What follows is a write that was
-// interrupted. But each record is synced before the next is written, so a good record further on proves damage.
+// merge assembles a file by taking each record from any copy in which the record is valid. It stops at the first offset
+// where no copy has a valid record. Any bytes after that offset normally come from an interrupted write. However, each
+// record is synced before the next is written, so a valid record further on proves that the file is damaged.
 func merge(name string, copies [][]byte) (m merged, damaged bool) {
 	for more := true; more; {
 		more = false
@@ -128,7 +129,7 @@ func merge(name string, copies [][]byte) (m merged, damaged bool) {
 	return m, false
 }
 
-// complete reports whether these are all records of a file that is not the tail. next is the name of the file after it.
+// complete reports whether m holds all records of a file that is not the tail. next is the name of the file after it.
 func (m merged) complete(name, next string) bool {
 	if isLog(name) {
 		return len(m.data) > 0 && next == logName(m.last+1)
@@ -136,7 +137,8 @@ func (m merged) complete(name, next string) bool {
 	return len(m.data) == 1
 }
 
-// forgetBrokenBases forgets the last part of each base that lacks another part, so that it replaces nothing.
+// forgetBrokenBases forgets the last part of each base that lacks an earlier part. Such a base then counts as
+// incomplete, and does not supersede older files.
 func (j *journal) forgetBrokenBases() {
 	for name := range j.files {
 		if index, _ := indexOf(name); strings.HasSuffix(name, lastPart) {

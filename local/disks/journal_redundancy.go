@@ -12,8 +12,8 @@ import (
 // ErrFull means that changes must wait, because too few disks have room for them.
 var ErrFull = errors.New("too few disks have room for a copy of the metadata")
 
-// fewestCopies returns how many copies a change needs. Disks that have failed or hang count among the losses that it
-// must survive. Full ones do not.
+// fewestCopies returns how many copies of the journal a change needs. Each failed or hanging disk lowers the number by
+// one, because it counts as one of the losses that the store must survive. A full disk does not lower the number.
 func (s *Set) fewestCopies(now state) int {
 	return wantedCopies(len(now.Members), s.o.Parity) - (len(now.Members) - len(s.working(now.voters())))
 }
@@ -24,14 +24,15 @@ func (s *Set) spares(now state) []*Disk {
 		func(d *Disk) bool { return slices.Contains(now.Journal, d.ID()) })
 }
 
-// replaceCopies returns the copies for a state in which only kept are current, fewer than the label names. The caller
-// holds s.writing, so nothing is acknowledged meanwhile.
+// replaceCopies is called when some copies that the label names are no longer current. kept holds the current copies.
+// It adds copies on spare disks where necessary, and returns the copies for the next state. The caller holds s.writing,
+// so nothing is acknowledged meanwhile.
 //
 // Invariant: the label never loses a copy for lack of space, and never shrinks below fewestCopies. Nor does it shrink
-// to a single copy while another disk has room, because disks that only stall would leave everything on one disk.
-// Other disks are filled here as far as these rules demand. The rest is left to addCopies, for which no write waits.
+// to a single copy while another disk has room, because disks that only stall would leave everything on one disk. Only
+// the copies that these rules require are made here. The rest are left to addCopies, which copies in the background.
 func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*Disk, error) {
-	named := s.working(common(next.Journal, s.auth.state.Journal)) // those that are not kept are full
+	named := s.working(common(next.Journal, s.auth.state.Journal)) // a working disk that is not in kept is full
 	needed := max(s.fewestCopies(next), min(len(named), wantedCopies(len(next.Members), s.o.Parity)))
 	spares := slices.DeleteFunc(s.spares(next), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 	for len(kept) < max(needed, 2) && len(spares) > 0 && len(kept)+len(spares) >= needed && ctx.Err() == nil {
@@ -53,7 +54,7 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 }
 
 // CheckScheme refuses a scheme that survives the loss of more disks than the journal, because the objects are of no use
-// without their metadata. One that needs more disks than there are is left to om, which refuses it.
+// without their metadata. A scheme that needs more disks than the store has is left to om, which refuses it.
 func (s *Set) CheckScheme(scheme ompb.Scheme) error {
 	disks := len(s.committed().Members)
 	if copies := wantedCopies(disks, s.o.Parity); scheme.Parity >= copies && scheme.Shards() <= disks {

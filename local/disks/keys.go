@@ -18,7 +18,7 @@ const (
 	AdminKey  = adminkey.FileName
 	SecretKey = oldOM + "/secret.key"
 	SSEKey    = "sse.key"
-	// SSEKeyNeeded is empty. It says that the store has had keys for SSE-S3, here or elsewhere.
+	// SSEKeyNeeded is an empty marker file. It records that the store has had keys for SSE-S3, here or elsewhere.
 	SSEKeyNeeded = "sse.key.needed"
 )
 
@@ -53,8 +53,8 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 	return nil
 }
 
-// chooseKey returns the copy with the checksum of the label. If there is none, the operator has changed the key, or the
-// store has no labels yet. Then it returns the content of most copies.
+// chooseKey returns the copy of a key whose checksum matches the label. If no copy matches, the operator has changed
+// the key or the store has no labels yet. chooseKey then returns the content that a majority of the copies have.
 func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, err error) {
 	votes, paths := map[string]int{}, []string{}
 	for _, d := range disks {
@@ -101,8 +101,8 @@ func (s *Set) furnish(d *Disk) error {
 	return nil
 }
 
-// replaceKey is an operation that gives a disk a key. If the disk has its own, that is kept under another name, because
-// it may be a new one that the operator has not put on all disks.
+// replaceKey is an operation that writes a key to a disk. An existing key file is kept under another name, because it
+// may hold a new key that the operator has not yet put on all disks.
 func (s *Set) replaceKey(d *Disk, name string, own []byte, has bool) error {
 	if has {
 		aside := fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix())

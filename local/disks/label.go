@@ -28,7 +28,7 @@ type state struct {
 	Store string
 	version
 	Members []Member
-	Former  []Former `json:",omitempty"` // the last disks that have left, at most Most
+	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to Most entries
 	// Before has the ids of the voters before a change of the members, until that change is complete.
 	Before  []string          `json:",omitempty"`
 	InUse   []string          // ids of the disks to which this state was written
@@ -55,10 +55,11 @@ type Member struct {
 	Mount string   // the mount point of Path at that time
 	Nodes []string // ids of its datanodes
 	Added bool     `json:",omitempty"` // it was added to a running server, and Options.Paths do not name it
-	// Lost is set if an operator has given the disk up, so that it has no vote. It is the version from which the store
-	// went on.
+	// Lost is set if an operator has given the disk up, so that it has no vote. The value is the version of the store's
+	// state at that time.
 	Lost *version `json:",omitempty"`
-	// Returned says that the disk has brought datanodes, which om may have out of service. See Set.Welcomed.
+	// Returned is set if the disk has rejoined with its old datanodes, which om may have taken out of service. See
+	// Set.Welcomed.
 	Returned bool `json:",omitempty"`
 }
 
@@ -69,7 +70,7 @@ type Former struct {
 	Nodes []string
 	// Successor is the id of the disk that has taken its place, "" if an operator has removed it.
 	Successor string  `json:",omitempty"`
-	Until     version // if its label is later than this, it has gone on as a store of its own
+	Until     version // a label newer than this shows that the disk has continued as a separate store
 }
 
 func (s state) clone() state {
@@ -86,7 +87,8 @@ func (s state) member(id string) *Member {
 	return nil
 }
 
-// former returns the former member that a folder has, nil if there is none. Its label may be damaged.
+// former returns the former member whose data is in a folder, or nil. It also matches by datanode id, because the
+// folder's label may be damaged.
 func (s state) former(c *contents) *Former {
 	for i, f := range slices.Backward(s.Former) {
 		if f.ID == c.label.Disk || slices.Contains(f.Nodes, c.node) {
@@ -102,7 +104,7 @@ func (s state) vacated(path string) bool {
 		!slices.ContainsFunc(s.Members, func(m Member) bool { return m.Path == path })
 }
 
-// retire makes a member a former one. It does nothing if there is no such member.
+// retire moves a member to Former. It does nothing if there is no such member.
 func (s *state) retire(id, successor string) {
 	if m := s.member(id); m != nil {
 		until := cmp.Or(m.Lost, &version{s.Recovery, math.MaxUint64}) // a voter cannot go on alone without Recover

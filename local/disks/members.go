@@ -97,7 +97,7 @@ func (s *Set) tend(ctx context.Context) error {
 	return err
 }
 
-// describe returns the member that a working disk is.
+// describe returns m, updated with the current details of its working disk d.
 func (s *Set) describe(d *Disk, m Member) Member {
 	m.Path, m.Mount, m.Added, m.Lost = d.Path, d.mount, !slices.Contains(s.o.Paths, d.Path), nil
 	if m.Nodes == nil && d.node != "" {
@@ -106,7 +106,7 @@ func (s *Set) describe(d *Disk, m Member) Member {
 	return m
 }
 
-// admit decides what becomes of a folder that has been examined.
+// admit decides whether an examined folder returns as a member, joins as a new member, or stays unused.
 func (s *Set) admit(ctx context.Context, d *Disk) {
 	why := s.checkReturn(ctx, d)
 	if why == nil {
@@ -121,7 +121,7 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 	}
 	now := s.committed()
 	switch former := now.former(&d.contents); {
-	case former != nil && former.Successor != "": // what took its place may have been a mistake, or is not filled yet
+	case former != nil && former.Successor != "": // the successor may be a mistake, or may not be filled yet
 		why = s.checkAddable(d)
 	case d.label.Generation > 0:
 	case d.blank() && !d.markedNew && now.vacated(d.Path): // it may have been erased to be given away
@@ -138,7 +138,7 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 	}
 }
 
-// checkReturn returns nil if d is a member that is not here yet.
+// checkReturn returns nil if d is a member and no other folder is in use as the same member.
 func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	return nil
 }
 
-// checkLabel returns nil if the label is that of a member, from the history of this server.
+// checkLabel returns nil if the label belongs to a member whose history has not diverged from this server's.
 func (s *Set) checkLabel(l label) error {
 	now := s.auth.state
 	m := now.member(l.Disk)

@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// An empty folder looks the same on a new disk and below the mount point of a missing one. Two things can show the
-// difference: the machine's list of file systems, which containers lack, and the file system that the folder is on.
+// An empty folder on a new disk looks the same as an empty folder below the mount point of an unmounted disk. Two
+// things can tell them apart: the machine's fstab, which containers lack, and the file system that the folder is on.
 const (
 	fstabFile  = "/etc/fstab"
 	mountsFile = "/proc/self/mounts"
 )
 
-// CheckMounted returns an error if the file system of a folder is listed in fstab, but is not mounted. An empty fstab
-// is the file of the machine.
+// CheckMounted returns an error if the file system of a folder is listed in fstab, but is not mounted. If fstab is "",
+// /etc/fstab is used.
 func CheckMounted(dir, fstab string) error {
 	fstab = cmp.Or(fstab, fstabFile)
 	configured, err := os.ReadFile(fstab)
@@ -38,9 +38,9 @@ func CheckMounted(dir, fstab string) error {
 
 var errNoOwnDisk = errors.New("it is empty and on no disk of its own; is its disk mounted?")
 
-// checkFillable returns why an empty folder may be below the mount point of a missing disk, nil if it is not. That is
-// so if it has a file system to itself, mounted at the folder or where that of a member was. A store that was all on
-// one file system anyway, such as a test, may also use more folders there.
+// checkFillable returns an error if an empty folder may be below the mount point of an unmounted disk. The folder is
+// safe to fill if it has a file system to itself, mounted either at the folder or at a member's mount point. A store
+// that is entirely on one file system, as in a test, may also use more folders on that file system.
 func checkFillable(d *Disk, others []*Disk, members []Member) error {
 	switch {
 	case d.markedNew:

@@ -58,7 +58,7 @@ func (s *Set) scrubTail(ctx context.Context) (repairs []outcome[string]) {
 	return repairs
 }
 
-// scrubLabels writes those labels again that are not what was written last. The caller holds s.writing.
+// scrubLabels rewrites each label that differs from what was last written to its disk. The caller holds s.writing.
 func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 	for _, o := range s.readEverywhere(ctx, labelFile) {
 		if want, err := o.label.encode(); err == nil && !bytes.HasPrefix(o.value, append(want, want...)) {

@@ -59,8 +59,8 @@ type Set struct {
 	writing ticks.Mutex
 	auth    authority
 	journal journal
-	// damagedAt is the last entry at the time when a file was found damaged in all copies, and 0 after a later base.
-	// Status reads it without the lock.
+	// damagedAt is the index of the journal's last entry at the time when a file was found damaged in all copies. A
+	// later base resets it to 0. Status reads it without the lock.
 	damagedAt atomic.Uint64
 
 	mu      sync.Mutex // never held while a disk is used
@@ -68,7 +68,7 @@ type Set struct {
 	state   state      // the committed state
 	stuck   error      // why the journal cannot be written
 	cramped bool       // the journal lacks a copy because no disk has room
-	short   bool       // and for that reason has fewer than fewestCopies
+	short   bool       // cramped is set, and the journal has fewer copies than fewestCopies
 }
 
 // Why the state cannot be changed.
@@ -120,8 +120,9 @@ func (s *Set) change(ctx context.Context, edit func(*state)) error {
 	return s.settle(ctx, edit)
 }
 
-// settle makes the labels say which disks work, and applies edit, which may be nil and may be called several times. If
-// nothing differs, it uses no disk. After an error, the edit may still take effect at the next start.
+// settle records in the labels which disks work, and applies edit to the state. edit may be nil, and may be called
+// several times. If nothing has changed, no disk is accessed. After an error, the edit may still take effect at the
+// next start.
 func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 	for edited := false; !edited || !s.auth.settled(); {
 		next, editing := s.auth.draft(), !edited && s.auth.settled()

@@ -15,9 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
-// Open examines the folders, and starts the store that they have, converts it or creates one. It goes on without disks
-// that fail or hang if that is safe. Otherwise its error says what to do. It wraps dirlock.ErrInUse if another process
-// uses a folder. Call Run afterwards.
+// Open examines the folders, and then starts the store in them, converts a single-folder store, or creates a new store.
+// If it is safe to do so, Open continues without disks that fail or hang. Otherwise the error tells the operator what
+// to do. The error wraps dirlock.ErrInUse if another process uses a folder. Call Run afterwards.
 func Open(ctx context.Context, o Options) (*Set, error) {
 	s, labelled, err := examineAll(ctx, o)
 	switch {
@@ -191,7 +191,7 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 	return members, nil
 }
 
-// prepare gives the disks the right keys. One that cannot take them is left out.
+// prepare writes the right keys to the disks. A disk on which that fails is taken out of use.
 func (s *Set) prepare(ctx context.Context, disks []*Disk) error {
 	if err := s.chooseKeys(disks); err != nil {
 		return err
@@ -213,7 +213,7 @@ func (s *Set) resumeJournal(ctx context.Context) error {
 	return s.change(ctx, nil)
 }
 
-// explain adds the missing disks and the way out to the reason why a store cannot start.
+// explain extends a startup error with the list of missing disks and with advice on how to recover.
 func (s *Set) explain(err error) error {
 	var present, missing []string
 	for _, m := range s.auth.state.Members {
@@ -246,9 +246,9 @@ func (s *Set) explain(err error) error {
 	return err
 }
 
-// Recover lets a stopped store go on with the disks in o.Paths, although the others may have newer data. It returns the
-// paths of the disks that it has given up. They are used again if they return, unless they have gone on by themselves.
-// If metadata is not "", it is the directory of a stopped om, whose state replaces the journal.
+// Recover lets a stopped store continue with the disks in o.Paths, although the others may have newer data. It returns
+// the paths of the disks that it has given up. Those disks are used again if they return, unless they have run as a
+// separate store. If metadata is not "", it is the directory of a stopped om, whose state replaces the journal.
 func Recover(ctx context.Context, o Options, metadata string) (lost []string, err error) {
 	s, labelled, err := examineAll(ctx, o)
 	defer func() { err = errors.Join(err, s.Close()) }()

@@ -15,16 +15,16 @@ type Status struct {
 	Stuck   error // why nothing can be written, nil if it can
 	Cramped bool  // the journal lacks a copy because no disk has room for it
 	Damaged bool  // no copy has all of the journal; om is asked for a new base with its next entry
-	// Bearable is the number of disks whose loss the store is laid out for.
+	// Bearable is the number of disk losses that the store is designed to survive.
 	Bearable int
 	// The journal lacks copies although enough disks work, usually because they are being made.
 	FewCopies bool
-	// Unnamed has the paths of the members that Options.Paths lack and that checkNoneAdded may miss, if the other
-	// disks are so few that all may fail.
+	// Unnamed lists the paths of members that are not in Options.Paths and that checkNoneAdded may fail to find. It is
+	// set only if the other members number at most Bearable, so that all of them could be lost.
 	Unnamed []string
 }
 
-// Info describes a member, or with an empty ID a folder that is not used.
+// Info describes a member. If ID is empty, it describes an unused folder.
 type Info struct {
 	Member
 	Trouble        error // why it cannot be used
@@ -32,7 +32,7 @@ type Info struct {
 	Capacity, Free uint64
 }
 
-// Status returns the state of all disks. It uses none of them.
+// Status returns the state of all disks without accessing them.
 func (s *Set) Status() Status {
 	s.mu.Lock()
 	now, st := s.state, Status{Former: s.state.Former, Stuck: s.whyStuck(), Cramped: s.cramped}
@@ -121,8 +121,8 @@ func (s *Set) JournalBytes(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// Roomiest returns the disk in use with the most free space, not avoid unless it is the only one. It returns nil if no
-// disk works.
+// Roomiest returns the disk in use with the most free space, or nil if no disk works. The disk at the path avoid is
+// chosen only if there is no other.
 func (s *Set) Roomiest(avoid string) *Disk {
 	disks := s.InUse()
 	if len(disks) > 1 {

@@ -37,7 +37,7 @@ func newAuthority(found []label) authority {
 	return a
 }
 
-// meet must be called with the label of a disk before that is used.
+// meet notes the generation that a disk's label has reserved. It must be called before the disk is used.
 func (a *authority) meet(l label) { a.reserved = max(a.reserved, l.Reserved) }
 
 // draft returns a copy of the state, to be edited and proposed. The members may be edited only if settled.

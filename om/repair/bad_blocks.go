@@ -10,11 +10,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// Limits of the bad blocks in memory. Others will be found again.
+// Limits on the bad blocks kept in memory. Blocks beyond the limits are dropped, and will be reported again.
 const (
 	maxBadDomains = 10_000
 	maxBadLocals  = 50_000    // of one replica
-	maxBadBlocks  = 1_000_000 // of all replicas; beyond this, each further replica has one
+	maxBadBlocks  = 1_000_000 // of all replicas; beyond this, only one block is kept for each further replica
 	maxBadOrdered = 1000      // in one order
 )
 
@@ -54,14 +54,15 @@ func (d *damage) failedWrites() map[uint64]bool {
 	return setOf(slices.Collect(maps.Keys(d.failed)))
 }
 
-// keepFailedWrites forgets the failed writes that an assessment has seen, and has no doubt about.
+// keepFailedWrites keeps the failed writes that are newer than the assessment or whose containers are still doubtful,
+// and forgets the rest.
 func (d *damage) keepFailedWrites(a *assessment) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.failed, func(id uint64, at time.Time) bool { return at.Before(a.made) && !a.doubtful[id] })
 }
 
-// containers returns those with a check.
+// containers returns the containers that have a pending check.
 func (d *damage) containers() map[uint64]bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -135,7 +136,7 @@ func (d *damage) forget(p replicaKey) {
 	delete(d.blocks, p)
 }
 
-// begin starts a check of each container. It is urgent if a replica is known to be incomplete.
+// begin starts a check of each container. The check is urgent if a replica is known to be incomplete.
 func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -91,7 +91,7 @@ func (b *balancer) left(now time.Time) (bytes uint64, active bool) {
 	return b.budget, b.stopped == "" && !now.Before(b.pause)
 }
 
-// outcome is what a plan means for the balancer.
+// outcome summarizes the balancer's part of a plan.
 type outcome struct {
 	ordered  uint64 // bytes
 	balanced bool   // all nodes are near the mean, and no container is being moved
@@ -213,7 +213,7 @@ func (u uses) fullest(offers map[string][]offer) []string {
 	return ids
 }
 
-// balance plans moves, from the fullest node first.
+// balance plans moves, starting with the fullest node.
 func (p *plan) balance(b *balancer) {
 	left, active := b.left(p.at)
 	if !active {
@@ -261,8 +261,8 @@ func (p *plan) move(c evaluation.Container, from, to string) *step {
 	return p.writeShard(&c, evaluation.Action{Kind: evaluation.Rebuild, Shard: shard, Node: to, Replaces: from}, true)
 }
 
-// receiver returns the emptiest node that can take the container without becoming fuller than the
-// mean and the giving node, and without making the container less safe.
+// receiver returns the emptiest node that can take the container, or "". The move must not make the container less
+// safe, or leave the receiver fuller than both the mean and the source node.
 func (p *plan) receiver(u uses, o offer, from string) string {
 	others, now := o.c.DomainsWithout(from), o.c.Exposure(o.c.DomainsWithout(""))
 	best := ""

@@ -99,7 +99,8 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 	return m.running.order(ctx, now, s, order)
 }
 
-// arrivals makes members of finished copies and rebuilds. Those of a conversion wait for the switch.
+// arrivals turns finished copies and rebuilds into members of their containers. Replicas and shards that were written
+// for a conversion become members later, in switchOver.
 func (m *Manager) arrivals(ctx context.Context) error {
 	copied := m.running.copied()
 	for _, p := range inOrder(copied) {
@@ -118,7 +119,7 @@ func (m *Manager) arrivals(ctx context.Context) error {
 		if report.GetState() != dnpb.ContainerState_CLOSED {
 			continue // either the replica is reported soon, or the task expires
 		}
-		if !t.converts && m.nodes.State(p.node) == ompb.InService { // else it would have to leave at once
+		if !t.converts && m.nodes.State(p.node) == ompb.InService { // a node out of service must not join
 			if err := m.join(ctx, t); err != nil {
 				return err
 			}
@@ -149,7 +150,7 @@ func (m *Manager) join(ctx context.Context, t *task) error {
 	return err
 }
 
-// switchOver makes other shards or replicas the content of a container.
+// switchOver replaces the members of a container with the shards or replicas that the step names.
 func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	failpoint.Hit("om/before-switch")
 	if done, err := m.setShards(ctx, s.container, s.Encoding, s.Nodes, s.before); !done {
@@ -162,7 +163,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	return nil
 }
 
-// setShards changes in the metadata what a container consists of, and calls replicasChanged.
+// setShards records a container's new encoding and members in the metadata, and calls replicasChanged.
 func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.Encoding,
 	nodes, before []string) (done bool, err error) {
 	set := &ompb.SetContainerShards{Container: container, Encoding: e, Nodes: nodes, Replaces: before}
@@ -177,7 +178,8 @@ func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.E
 	}
 	m.log.Info().Uint64("container", container).Stringer("scheme", ompb.SchemeOf(e)).Strs("nodes", nodes).
 		Msg("container switched")
-	// All new members have to delete freed blocks, also those that have deleted them from what they had before.
+	// Every member of the new set must delete the freed blocks, even a node that has already deleted them from its
+	// previous replica or shard.
 	left := slices.DeleteFunc(slices.Clone(before), func(id string) bool { return slices.Contains(nodes, id) })
 	m.replicasChanged(container, nodes, left)
 	return true, nil

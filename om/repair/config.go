@@ -9,7 +9,7 @@ import (
 // Config holds the settings for checks and repairs of replicas. conf/settings.go describes those that
 // have a key.
 type Config struct {
-	Replication int           `conf:"ozone.server.default.replication"` // of containers without one
+	Replication int           `conf:"ozone.server.default.replication"` // for containers that specify none
 	MinFree     uint64        // bytes that stay free on a datanode; see blocks.Config
 	DeleteGrace time.Duration `conf:"ozone.om.block.deleting.grace"` // replicas are kept this long for readers
 	StaleAfter  time.Duration `conf:"ozone.scm.stale.node.interval"`

@@ -13,8 +13,8 @@ import (
 
 // schemes says, in a survey, which schemes are wanted and possible.
 type schemes struct {
-	// cluster lists the datanodes that are there to stay, whatever their health, so that an outage changes no
-	// scheme. A dead one counts until it has been replaced in all containers that are not empty.
+	// cluster lists the permanent datanodes regardless of health, so that an outage does not change any scheme. A dead
+	// datanode counts until it has been replaced in all non-empty containers.
 	cluster    []fleet.Candidate
 	replicated fleet.Tolerance // of three replicas in the cluster
 	layouts    map[ompb.Scheme]layout
@@ -23,16 +23,17 @@ type schemes struct {
 	auto     ompb.Scheme
 	choices  map[uint64]choice // by bucket
 	resolved map[choice]wish
-	// mixed: the goal of a container depends on the buckets of its blocks. Otherwise all have the wish `common`.
+	// mixed is true if buckets want different schemes, so that a container's goal depends on which buckets own its
+	// blocks. Otherwise common is the wish of all buckets.
 	mixed  bool
 	common wish
 }
 
 // layout says how the shards of a scheme can be placed now.
 type layout struct {
-	exposure  int             // the lowest
-	tolerance fleet.Tolerance // that they must have; as much as the cluster allows
-	room      uint64          // the largest size of a shard; 0 if they cannot be placed
+	exposure  int             // the lowest exposure that a placement can achieve
+	tolerance fleet.Tolerance // required of new shards; the highest that the cluster allows
+	room      uint64          // the size of the largest shard that fits; 0 if the shards cannot be placed
 }
 
 func (s *survey) surveySchemes() {
@@ -119,12 +120,12 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	return g
 }
 
-// spareFactor is how many times the room for its shards there must be to widen a container.
+// spareFactor is the headroom needed to widen a container's stripes, as a multiple of the size of the new shards.
 const spareFactor = 4
 
-// worthwhile returns the scheme that a container gets if its buckets want another one. Small blocks keep their copies,
-// and so does a container with little in it, unless that is less safe.
-// Stripes that are only narrower than wanted are as safe, so they are widened only with room to spare.
+// worthwhile returns the scheme that a container should get, given the scheme that its buckets want. A container of
+// small blocks keeps full copies. So does a container with little data, unless copies are less safe than the wanted
+// scheme. Narrower stripes with the same parity are just as safe, so they are widened only if there is room to spare.
 func (s *survey) worthwhile(c *evaluation.Container, wanted ompb.Scheme, converting bool) ompb.Scheme {
 	has := c.Scheme()
 	bytes, blocks := c.Size()

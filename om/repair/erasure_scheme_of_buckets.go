@@ -14,11 +14,11 @@ import (
 // choice is the replication and the scheme of a bucket, or of the writes for which a container was created.
 type choice struct{ replication, scheme string }
 
-// wish is what a choice means in this cluster.
+// wish is a choice resolved to a concrete scheme for this cluster.
 type wish struct {
 	scheme    ompb.Scheme // zero: replicas
 	tolerance int         // datanodes that can be lost
-	chosen    bool        // it is not just the default
+	chosen    bool        // the scheme was set explicitly and is not the default
 }
 
 // resolve returns the wish of a choice. fallback is the default of the cluster, which does not apply to single
@@ -35,8 +35,9 @@ func (c choice) resolve(fallback string, auto ompb.Scheme) wish {
 	return w
 }
 
-// compareWishes orders wishes so that the greatest one wins. No data become less safe than their bucket wishes.
-// Of equally safe wishes, a chosen one beats the default, and replicas or fewer data shards beat more.
+// compareWishes orders wishes by priority; the greatest wins. The safer wish always wins, so that no bucket gets less
+// protection than it asked for. Among equally safe wishes, an explicit choice beats the default, and then the wish with
+// replicas or with fewer data shards wins.
 func compareWishes(a, b wish) int {
 	rank := func(w wish) int {
 		if w.chosen {
@@ -47,8 +48,8 @@ func compareWishes(a, b wish) int {
 	return cmp.Or(cmp.Compare(a.tolerance, b.tolerance), rank(a)-rank(b), cmp.Compare(b.scheme.Data, a.scheme.Data))
 }
 
-// raises reports whether the wish applies to containers with one replica. Without an explicit choice they stay as
-// they are: their writer may have asked for one replica in a bucket with three.
+// raises reports whether the wish applies to containers with one replica. Without an explicit choice such containers
+// stay as they are, because their writer may have asked for one replica in a bucket with three.
 func (w wish) raises() bool { return w.chosen && w.tolerance > 0 }
 
 // Limits of the time that looking up the buckets of containers takes.
@@ -87,7 +88,7 @@ func (w *wishes) choices() map[uint64]choice {
 	return w.buckets
 }
 
-// bucketsOf returns the buckets of a container. They have no date if they were never read.
+// bucketsOf returns the cached buckets of a container. The expiry time is zero if they were never read.
 func (w *wishes) bucketsOf(container uint64) containerBuckets {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,8 +105,8 @@ func (w *wishes) expired(container uint64, now time.Time) bool {
 	return !now.Before(w.bucketsOf(container).expires)
 }
 
-// readBucketsOf looks up the buckets of some of the containers, the longest overdue first, and keeps them for at
-// least `kept`. It returns those about which it has learned something new.
+// readBucketsOf looks up the buckets of as many containers as one round allows, most overdue first, and caches each
+// result for at least the duration kept. It returns the containers whose buckets were unknown or have changed.
 func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time,
 	kept time.Duration) (news []uint64, err error) {
 	slices.SortFunc(containers, func(a, b uint64) int {

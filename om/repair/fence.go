@@ -36,17 +36,17 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 	return nil
 }
 
-// maxForgotten is how many containers one entry of the log forgets. For each, om walks over its deleted rows.
+// maxForgotten limits the containers that one log entry removes, because om scans the deleted rows of each container.
 const maxForgotten = 20
 
-// isOver reports whether nothing is left of a container, and no registered datanode can bring anything back. That would
-// be kept for ever, as part of an unknown container.
+// isOver reports whether nothing is left of a container, and no registered datanode can bring anything back. Data that
+// came back after the container was forgotten would be kept forever, as an unknown container.
 func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
 	return v.Health == evaluation.Empty && c.Info.Fenced && len(v.Actions) == 0 && !s.busy[c.Info.Id] && s.ready &&
 		!s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
 }
 
-// forgetOver removes containers that are over from the metadata and from memory.
+// forgetOver removes containers for which isOver is true from the metadata and from memory.
 func (m *Manager) forgetOver(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 || m.stopped.Load() {
 		return nil

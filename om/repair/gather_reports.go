@@ -10,15 +10,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// survey holds the datanodes, and the orders that they carry out, at one time.
+// survey is a snapshot of the datanodes and of the orders that they are carrying out.
 type survey struct {
 	*Manager
 	at        time.Time
-	earliest  time.Time // the earliest that it can be at that time, if the clock is ahead
+	earliest  time.Time // a lower bound on the true time, in case the clock is ahead
 	datanodes map[string]evaluation.Node
 	used      map[string]fleet.Status
 	ready     bool // each node has reported, or is dead
-	unsteady  bool // the last description depends on om's list of blocks, on free space, or on a doubt
+	unsteady  bool // the container being assessed must not rest: it is doubtful, or depends on om's list or free space
 	// targets can take a replica; domains are their failure domains.
 	targets []fleet.Candidate
 	domains []fleet.FailureDomain
@@ -26,7 +26,7 @@ type survey struct {
 	schemes
 }
 
-// survey describes the datanodes. Those in `states` count as if they were in these states.
+// survey takes a snapshot of the datanodes. states overrides the operational state of some nodes, for a dry run.
 func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey {
 	s := &survey{
 		Manager:   m,
@@ -89,7 +89,8 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 	} else {
 		s.describeReplicated(&c, listed)
 	}
-	// Without a listed block, a conversion would never get a result, and would keep the check from removing the others.
+	// Converting a container without listed blocks would produce nothing, and would keep the check from removing the
+	// unlisted blocks.
 	if c.Goal = s.goal(&c); c.OnlyListedBlocksCount() && c.Goal.Scheme != c.Scheme() && !listed() {
 		c.Goal.Scheme = c.Scheme()
 	}
@@ -113,7 +114,7 @@ func (s *survey) describeReplicated(c *evaluation.Container, listed func() bool)
 			blocks = blocks || (r.Node.Health != fleet.Dead && r.Report.GetBlocks() > 0)
 		}
 	}
-	c.Listed = (blocks && !wrong) || listed() // not needed if nothing is wrong
+	c.Listed = (blocks && !wrong) || listed() // skip the lookup if nothing is wrong
 }
 
 func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
@@ -153,7 +154,7 @@ func (s *survey) addShards(c *evaluation.Container) {
 	}
 }
 
-// datanode returns a datanode. One that is not registered is dead.
+// datanode returns the datanode with an id. An unregistered datanode counts as dead.
 func (s *survey) datanode(id string) evaluation.Node {
 	if n, registered := s.datanodes[id]; registered {
 		return n

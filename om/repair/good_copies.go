@@ -1,10 +1,10 @@
 // Which replicas and shards are known to have every block that was acknowledged.
 //
 // Invariant: a block is acknowledged only when all members have it, or after its container has begun to close because
-// of a failed write (client.ensureRepair). So the members of a container are complete unless it is doubtful: this
-// leader has heard of a failed write, or the container was no longer open when the term began. The doubt ends when the
-// container is closed and its members agree. What a datanode has lost while it was down shows in its comparison with
-// om's lists.
+// of a failed write (client.ensureRepair). So the members of a container are complete unless the container is doubtful:
+// this leader has heard of a failed write, or the container was no longer open when the term began. The doubt ends when
+// the container is closed and its members agree. Blocks that a datanode lost while it was down are detected when it
+// compares its containers with om's lists.
 
 package repair
 
@@ -54,7 +54,8 @@ func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, 
 	return groups, err
 }
 
-// newCopyCount reads each place of a finding before the place to which the finding moves, so none is missed.
+// newCopyCount collects the known damage. A report of damage passes through several stages, such as a pending check and
+// a running order. The stages are read in that same order, so that a report that moves on meanwhile is not missed.
 func (m *Manager) newCopyCount(fresh map[string]bool, leastAcks int) *copyCount {
 	n := &copyCount{survey: m.survey(m.now(), nil), fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
 	for id := range m.compared.Range {
@@ -70,7 +71,7 @@ func (m *Manager) newCopyCount(fresh map[string]bool, leastAcks int) *copyCount 
 }
 
 // restingCopies returns the copies of the containers whose members have agreed, and for which nothing has changed
-// since. others has the remaining containers, and is nil if that means all.
+// since. others holds the containers that the caller must look up; nil means all containers.
 func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bool, err error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
@@ -85,7 +86,7 @@ func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bo
 		others[id] = true
 	}
 	for id, r := range l.resting {
-		// With a datanode that is away, it matters whether any block is still in use.
+		// If a member has not reported, look the container up, because none of its blocks may be in use any more.
 		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
 		if !r.agreed || (away && len(others) < maxLookups) {
 			others[id] = true
@@ -96,7 +97,7 @@ func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bo
 	return groups, others, nil
 }
 
-// maxLookups bounds the resting containers of which Copies reads the rows. The others count as in use.
+// maxLookups limits how many resting containers Copies looks up in the metadata. The rest are assumed to be in use.
 const maxLookups = 10_000
 
 // neededAndWanted returns how many members of a container are enough to read it, and how many it should have.
@@ -145,7 +146,7 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 	return safety.Good
 }
 
-// completeContents returns those contents of the members that include every acknowledged block.
+// completeContents returns the content ids of the members that are known to hold every acknowledged block.
 func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
 	all, compared := map[contentID]int{}, map[contentID]int{}
 	for _, r := range members {
@@ -161,7 +162,8 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 	if n.incomplete[c.Info.Id] != nil {
 		return complete
 	}
-	// If more members agree than can have missed a write, one of them has each block, and so all of them do.
+	// If more members agree than can have missed a write, every block is on at least one of them. As their contents are
+	// equal, every block is then on all of them.
 	for content, agreeing := range all {
 		if agreeing == len(members) || compared[content] > n.mayHaveMissed(c) {
 			complete = append(complete, content)
@@ -171,7 +173,7 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 }
 
 // mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ for a moment while
-// they write or delete blocks, so without a doubt only a lasting difference counts.
+// they write or delete blocks, so unless the container is doubtful, only a lasting difference counts.
 func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
 	switch {
 	case !n.lastRound.doubts(c.Info) && !n.failed[c.Info.Id] && !c.Settled:
@@ -182,12 +184,13 @@ func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
 	return max(3-n.leastAcks, 1)
 }
 
-// doubts reports whether a container was doubtful in a round. Before the first round, all are that are not open.
+// doubts reports whether a container was doubtful in a round. Before the first round, every container that is not open
+// is doubtful.
 func (a *assessment) doubts(info *ompb.ContainerInfo) bool {
 	return a.doubtful[info.Id] || (a.made.IsZero() && info.State != dnpb.ContainerState_OPEN)
 }
 
-// agreed reports whether a container and all its members are closed, and these have the same content or were each
+// agreed reports whether a container and all its members are closed, and the members have the same content or were each
 // completed from om's list.
 func agreed(c *evaluation.Container) bool {
 	members, same, verified := c.Members(), true, true

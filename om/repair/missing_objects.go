@@ -55,8 +55,8 @@ type missingIndex struct {
 	logged  loggedMissing
 }
 
-// note records the outcome of a repair: no source has the blocks in missing. ordered lists the blocks
-// that were to be repaired. If it is empty, the whole container was.
+// note records the outcome of a repair: no source has the blocks in missing. ordered lists the blocks that were to be
+// repaired. An empty list stands for the whole container.
 func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -81,7 +81,7 @@ func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	}
 }
 
-// load adds a row of the metadata, even beyond the limit, because only a known row is ever deleted.
+// load adds a row from the metadata. It ignores maxMissingBlocks, because a row that is not loaded is never deleted.
 func (x *missingIndex) load(row *ompb.SetMissingBlocks) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -121,7 +121,7 @@ func (m *Manager) saveMissing(ctx context.Context) error {
 }
 
 // LoadMissing reads the missing blocks from the metadata, before the first round. Their containers are checked again,
-// because the last leader may have ended between a repair and its record.
+// because the last leader may have stopped before it could record a finished repair.
 func (m *Manager) LoadMissing(tx *table.Txn) {
 	for _, row := range table.Missing.Scan(tx, nil, nil) {
 		info := state.Container(tx, row.Container)
@@ -179,10 +179,10 @@ func (m *Manager) LacksBlocks() bool {
 
 // Checking reports whether blocks may be missing that this leader does not know of yet: a datanode has not reported its
 // incomplete replicas, or their check has not ended. fetching reports whether such a check needs the backup: one
-// complete shard removes its container from the missingIndex, but the others still have to read from there.
+// complete shard removes its container from the missingIndex, but the other shards still have to read from the backup.
 //
-// A finding passes from the datanode to a check, to an order and to the missingIndex, and arrives at each before it
-// leaves the last. They are read in the same order.
+// A report of missing blocks moves from the datanode to a check, then to an order, then to the missingIndex. It enters
+// each stage before it leaves the previous one. Checking reads the stages in the same order, so it misses no report.
 func (m *Manager) Checking() (checking, fetching bool, err error) {
 	s := m.survey(m.now(), nil)
 	for id, n := range s.datanodes {
@@ -206,7 +206,7 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	return checking, fetching, nil
 }
 
-// FetchMissing has each container with missing blocks repaired once, with a backup as a further source.
+// FetchMissing schedules one repair of each container with missing blocks, using a backup as an additional source.
 func (m *Manager) FetchMissing(backup *commonpb.Node) error {
 	missing, err := m.findMissing()
 	m.damage.begin(slices.Collect(maps.Keys(missing)), true, backup)
@@ -327,8 +327,8 @@ type loggedMissing struct {
 	containers uint64          // without any replica, or with too few shards
 }
 
-// WatchMissing counts the missing objects for the metrics and logs the names of new ones. It does this
-// when something has changed, and once a minute while objects are missing. It reads the row of each, which can take
+// WatchMissing counts the missing objects for the metrics and logs the names of new ones. It does this when something
+// has changed, and once a minute while objects are missing. It reads the row of each missing object, which can take
 // minutes in a large store, so rounds do not wait for it. Only one call may run at a time.
 func (m *Manager) WatchMissing(ctx context.Context) error {
 	last, version := m.missing.logged, m.missing.version()

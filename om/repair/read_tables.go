@@ -15,12 +15,12 @@ type catalog interface {
 	buckets() (map[uint64]choice, error)
 	// bucketsOf returns the sorted ids of the buckets with objects in a container, and how many rows it has read.
 	bucketsOf(container uint64) (buckets []uint64, rows int, err error)
-	// changedContainers returns those whose rows have changed after an index of the log, nil if that is not known, and
-	// the index for the next call.
+	// changedContainers returns the containers whose rows have changed after a log index, or nil if they are unknown.
+	// It also returns the index to pass to the next call.
 	changedContainers(after uint64) (ids map[uint64]bool, index uint64, err error)
 }
 
-// tables is the catalog of the tables as applied here.
+// tables implements catalog by reading this om's local tables.
 type tables struct{ node *raftnode.Node }
 
 func (t tables) buckets() (map[uint64]choice, error) {
@@ -55,7 +55,7 @@ func (t tables) changedContainers(after uint64) (ids map[uint64]bool, index uint
 	return ids, index, err
 }
 
-// loadAll calls f for each container in the tables as applied here.
+// loadAll calls f for each container in this om's local tables.
 func (m *Manager) loadAll(f func(*ompb.ContainerInfo, func() bool)) error {
 	return m.node.View(func(tx *table.Txn) error {
 		for _, info := range table.Containers.Scan(tx, nil, nil) {

@@ -1,4 +1,4 @@
-// Whether the cluster has made up for the restart or the replacement of a datanode.
+// Whether the cluster has restored full redundancy after a datanode was restarted or replaced.
 
 package repair
 
@@ -16,8 +16,8 @@ import (
 // returns "" if everything that can be rebuilt is complete.
 //
 // Invariant: only what om has learned after the datanode's report of its containers counts. An empty datanode may
-// replace one that still passes for healthy, so every datanode with containers must have sent a heartbeat since then,
-// or have been dead in the last round.
+// replace a datanode that om still considers healthy, so every datanode with containers must have sent a heartbeat
+// since then, or have been dead in the last round.
 func (m *Manager) RebuildWaitsFor(node string) string {
 	value, compared := m.compared.Load(node)
 	if !compared {

@@ -24,10 +24,10 @@ import (
 // contains blocks of it. f must not propose.
 type containers func(f func(info *ompb.ContainerInfo, listed func() bool)) error
 
-// Manager is the replication manager of one term of the leader. Every Config.Interval, and sooner after
-// an event, it makes a round: it assesses the containers, makes a plan, and carries it out. Only the metadata
-// decides which nodes are members of a replica set. It also has the missing blocks. Everything else is in memory, and
-// a new leader starts without it.
+// Manager is the replication manager of one term of the leader. Every Config.Interval, and sooner after an event, it
+// makes a round: it assesses the containers, makes a plan, and carries it out. Only the metadata decides which nodes
+// are members of a replica set. The metadata also records the missing and the bad blocks. Everything else is in memory,
+// and a new leader starts without it.
 type Manager struct {
 	cfg             *Config
 	log             zerolog.Logger
@@ -55,9 +55,9 @@ type Manager struct {
 
 	storedBad storedBadBlocks
 
-	compared sync.Map // by node, the time since which it is done; see ReportCompared
+	compared sync.Map // by node, the time when it finished comparing its containers; see ReportCompared
 
-	lag       atomic.Int64 // dates are compared with the time that is this many nanoseconds before now
+	lag       atomic.Int64 // how far the clock may be ahead, in nanoseconds; see survey.earliest
 	requested atomic.Bool  // the next round is due
 	stopped   atomic.Bool  // by an administrator
 
@@ -127,8 +127,7 @@ func (m *Manager) Due(now, last time.Time) bool {
 	return m.requested.Load() || now.Sub(last) >= m.cfg.Interval
 }
 
-// Run makes one round. lag is how far the earliest possible time is behind now. Only one call may run at
-// a time.
+// Run makes one round. lag is how far the clock may be ahead of the true time. Only one call may run at a time.
 func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) error {
 	m.lag.Store(int64(lag))
 	return m.round(ctx, now)
@@ -208,8 +207,8 @@ func (m *Manager) ReportCompared(node string, done bool) {
 	}
 }
 
-// ReportFailedWrite notes that a client has gone on without a member of a container. The container counts as
-// doubtful until it is closed and its members agree.
+// ReportFailedWrite notes that a client has continued a write without one member of a container. The container counts
+// as doubtful until it is closed and its members agree.
 func (m *Manager) ReportFailedWrite(container uint64) {
 	m.damage.noteFailedWrite(container, m.now())
 	m.RunSoon()

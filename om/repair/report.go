@@ -22,7 +22,7 @@ const maxSamples = 100
 type tally struct {
 	*ompb.ReplicationReport
 	members   map[string]int  // containers on each node
-	needed    map[string]int  // those of them that objects may need
+	needed    map[string]int  // containers on each node that objects may need
 	unhealthy int             // damaged replicas and shards on living datanodes
 	dead      map[string]bool // by datanode
 }
@@ -43,18 +43,18 @@ func newTally(s *survey) *tally {
 	return t
 }
 
-// share is what a container adds to those counts of a tally that can include healthy containers.
+// share is one container's contribution to a tally. It covers the counts to which a healthy container can contribute.
 type share struct {
 	state     dnpb.ContainerState
 	health    evaluation.Health
 	nodes     []string
 	unhealthy int
-	needed    bool // objects may need it
-	follows   bool // the wishes of its buckets
+	needed    bool // objects may need the container
+	follows   bool // the container's scheme follows the wishes of its buckets
 	stored
 }
 
-// count adds a share n times; -1 takes it back.
+// count adds a share to the tally n times. An n of -1 subtracts the share.
 func (t *tally) count(sh *share, n int) {
 	if t.ByState[sh.state.String()] += uint64(n); t.ByState[sh.state.String()] == 0 {
 		delete(t.ByState, sh.state.String())
@@ -82,11 +82,12 @@ func (t *tally) merge(from *tally) {
 func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
 	sh := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme, stored: t.addStored(s, c, v),
 		nodes: make([]string, 0, len(c.Info.Nodes))}
-	// Repairs leave out freed blocks, so a container with no others lacks members until datanodes have deleted them.
+	// Repairs skip freed blocks, so a container with only freed blocks stays under-replicated until datanodes have
+	// deleted those blocks.
 	sh.needed = v.Health != evaluation.Empty && (c.Listed || v.Health != evaluation.UnderReplicated)
 	for i, id := range c.Info.Nodes {
 		if v.Health != evaluation.Empty || i >= len(c.Shards) || !c.Shards[i].MayLeave() {
-			sh.nodes = append(sh.nodes, s.datanode(id).ID) // all shares use the same bytes
+			sh.nodes = append(sh.nodes, s.datanode(id).ID) // reuse the survey's string to save memory
 		}
 	}
 	all := c.Replicas
@@ -123,7 +124,7 @@ func (t *tally) addSample(c *evaluation.Container, v evaluation.Verdict, view *f
 	}
 }
 
-// warn logs an error if more or other containers are lost or unknown than in the last round.
+// warn logs an error if the number of lost or of unknown containers has changed since the last round and is not zero.
 func (a *assessment) warn(log zerolog.Logger, last *assessment) {
 	lost := a.ByHealth[string(evaluation.Missing)]
 	if lost != last.ByHealth[string(evaluation.Missing)] && lost > 0 {
@@ -150,7 +151,7 @@ func (m *Manager) LongestShortage() (longest time.Duration) {
 	return longest
 }
 
-// Replaced reports whether a datanode was dead in the last round, and no container with objects counted on it.
+// Replaced reports whether a datanode was dead in the last round, and no container with objects had it as a member.
 func (m *Manager) Replaced(node string) bool {
 	last := m.last.Load()
 	return last.GetLeaderReady() && last.dead[node] && last.needed[node] == 0

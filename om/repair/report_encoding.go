@@ -24,7 +24,7 @@ type stored struct {
 	degraded, waiting, exposed bool
 }
 
-// addStored counts what a container waits for, and returns the rest for countStored.
+// addStored counts a container's running or waiting conversion, and returns its other figures for countStored.
 func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdict) (st stored) {
 	r := t.Encoding
 	if c.Goal.Converting {
@@ -49,7 +49,8 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 	return st
 }
 
-// countStored adds a container n times to the report on how data are stored. The sums wrap around.
+// countStored adds a container n times to the report on how data are stored. The sums wrap around, so a negative number
+// converted to uint64 subtracts the container.
 func (t *tally) countStored(st *stored, n uint64) {
 	r, encoded := t.Encoding, st.scheme.Shards() > 0
 	add := func(to *ompb.Stored) {
@@ -115,7 +116,8 @@ func (s *survey) lacksSpare(c *evaluation.Container, v evaluation.Verdict) bool 
 	return need > 0 && !c.Goal.Converting && c.Arriving == 0
 }
 
-// exposed reports whether the loss of one machine or rack would destroy an encoded container, but not replicas.
+// exposed reports whether the loss of one machine or rack would destroy an encoded container, although three replicas
+// would survive that loss.
 func (s *survey) exposed(c *evaluation.Container) bool {
 	domains := make([]fleet.FailureDomain, len(c.Shards))
 	for i, sh := range c.Shards {

@@ -1,8 +1,11 @@
-// A round leaves out the containers that rest: they were healthy, needed nothing, and nothing has changed for them.
+// A round skips resting containers and uses their cached results. A container rests if it was healthy and needed no
+// work at its last assessment, and nothing that affects it has changed since.
 //
-// Invariant: assessing a resting container would give the same share, and nothing else. So each input of describe is
-// either the same for all containers and part of sameConditions, or names its container in survey.changes, or is the
-// time, see restsUntil, or sets survey.unsteady. Nothing is ever ordered or deleted because of a resting container.
+// Invariant: assessing a resting container again would yield its cached share of the counts and no work. Every input of
+// describe must therefore be covered in one of four ways. sameConditions compares the inputs that all containers have
+// in common. survey.changes lists the containers whose own inputs have changed. restsUntil accounts for the passing of
+// time. Any other input sets survey.unsteady, which keeps the container from resting. No order or deletion is ever
+// based on a cached result.
 
 package repair
 
@@ -16,16 +19,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// longestRest limits the harm of a change that was not noticed.
+// longestRest is the maximum age of a cached result. It limits the harm if a change goes unnoticed.
 const longestRest = 2 * time.Hour
 
-// ledger is what one round leaves for the next.
+// ledger caches the results of one round for the next.
 type ledger struct {
 	last    *survey
-	index   uint64 // of the log; later changes of containers may not have been seen
+	index   uint64 // the log index up to which changes of containers have been seen
 	resting map[uint64]rest
 	sum     *tally          // of the resting containers
-	awake   map[uint64]bool // all others
+	awake   map[uint64]bool // the containers that the next round must assess
 	// exposures holds evaluation.Container.LeastExposure for the schemes of the resting containers.
 	exposures map[ompb.Scheme]int
 }
@@ -34,11 +37,11 @@ type rest struct {
 	until int64 // in nanoseconds since 1970
 	*share
 
-	agreed       bool // for Copies, like the next two
+	agreed       bool // agreed, need and wanted are cached for Copies
 	need, wanted int
 }
 
-// assessChanged returns the same as assess. Only a round may call it.
+// assessChanged returns the same result as assess, but skips resting containers. Only a round may call it.
 func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	s.assessing.Lock()
 	defer s.assessing.Unlock()
@@ -75,8 +78,8 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	return a, nil
 }
 
-// changes returns the containers that were awake or for which something has changed, nil if that is not known. It
-// covers the log up to the index that it returns. The last survey includes the orders of its round.
+// changes returns the containers that were awake or whose inputs have changed, or nil if they are unknown. The result
+// covers the log up to the returned index. l.last.busy includes the orders that the previous round gave.
 func (s *survey) changes(l *ledger, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
 	if ids = touched; l == nil {
 		ids, l = nil, &ledger{}
@@ -100,8 +103,8 @@ func setOf(ids []uint64) map[uint64]bool {
 	return set
 }
 
-// sameConditions reports whether all that holds for every container is as in the last round. Free space matters
-// only for actions.
+// sameConditions reports whether the inputs common to all containers are unchanged since the last round. Free space is
+// ignored, because it affects only actions, and resting containers have none.
 func (s *survey) sameConditions(l *ledger) bool {
 	for scheme, exposure := range l.exposures {
 		if s.layout(scheme).exposure != exposure {
@@ -122,8 +125,8 @@ func (s *survey) sameWishes(o *survey) bool {
 		s.common.raises() == o.common.raises()
 }
 
-// wake ends the rest of the changed containers, and adds those whose time is up. It returns the resting ones whose
-// buckets have to be looked up.
+// wake adds the containers whose cached results have expired to changed, and drops the cached results of all containers
+// in changed. It returns the containers that still rest but whose buckets have to be looked up.
 func (l *ledger) wake(s *survey, changed map[uint64]bool) (unread []uint64) {
 	now := s.at.UnixNano()
 	for id, r := range l.resting {
@@ -142,7 +145,7 @@ func (l *ledger) wake(s *survey, changed map[uint64]bool) (unread []uint64) {
 	return unread
 }
 
-// note enters a container that was just assessed.
+// note records a container that was just assessed as either resting or awake.
 func (l *ledger) note(s *survey, c *evaluation.Container, v evaluation.Verdict, sh *share) {
 	id := c.Info.Id
 	if v.Health != evaluation.Healthy || v.Suspect || len(v.Actions) > 0 || v.Waits != "" || c.Checking || c.Lacks ||
@@ -158,7 +161,8 @@ func (l *ledger) note(s *survey, c *evaluation.Container, v evaluation.Verdict, 
 	}
 }
 
-// restsUntil returns when the time alone may give a healthy container something to do.
+// restsUntil returns when a healthy container's cached result expires: at its next check, at its fence, or within
+// longestRest, whichever comes first.
 func (s *survey) restsUntil(info *ompb.ContainerInfo) int64 {
 	until := min(nextInterval(info.Id, s.at, s.cfg.CheckInterval), nextInterval(info.Id, s.at, longestRest))
 	if !info.Fenced && !info.Preserved {

@@ -16,8 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// running follows the orders that datanodes carry out for the Manager, and remembers what came of
-// earlier ones. All methods are safe for concurrent use.
+// running tracks the orders that datanodes carry out for the Manager, and remembers the results of earlier ones. All
+// methods are safe for concurrent use.
 type running struct {
 	cfg     *Config
 	log     zerolog.Logger
@@ -52,8 +52,8 @@ type task struct {
 	step
 	progress time.Time // time of the order, or of the last progress of its datanode
 	withdraw func()
-	done     bool // reported done; a copy must be reported as a replica too
-	lacks    bool // Copy: blocks that no source has
+	done     bool // the order is reported done; a copy still waits for the report of the new replica
+	lacks    bool // Copy, Rebuild: the result lacks blocks that no source has
 }
 
 // failure counts the failed orders for a replica.
@@ -84,8 +84,8 @@ func (r *running) load() *load {
 	return l
 }
 
-// history returns how many orders for a container have failed on a node, and which content of a replica or shard was
-// last compared with om's list, if any.
+// history returns how many orders for a container have failed on a node. If the replica or shard has been compared with
+// om's list, proof is the content that it had at that time.
 func (r *running) history(at heldKey) (failures int, proof contentID, compared bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +112,7 @@ func (r *running) addChecks(to map[uint64]*check) {
 }
 
 // badBlocks returns each replica's damaged blocks whose repair is waiting or running, in order. Blocks move between
-// the two only under mu.
+// these two states only under mu.
 func (r *running) badBlocks() map[replicaKey][]uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -310,7 +310,7 @@ func (r *running) arrived(p replicaKey, t *task, report *dnpb.ContainerReport) {
 	}
 }
 
-// cameToNothing ends a finished task without a result, so that its node is free for others.
+// cameToNothing ends a task that finished without writing a replica or shard, so that its node can take other orders.
 func (r *running) cameToNothing(p replicaKey, t *task) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -318,7 +318,7 @@ func (r *running) cameToNothing(p replicaKey, t *task) {
 	r.fruitless[p.container] = true
 }
 
-// isFruitless reports whether a task for a container has come to nothing.
+// isFruitless reports whether a task for the container has finished without a result; see cameToNothing.
 func (r *running) isFruitless(container uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// assessment is the result of one look at all containers. The next one needs some of it.
+// assessment is the result of one pass over all containers. The next assessment carries some of its fields forward.
 type assessment struct {
 	*tally
 	made     time.Time
@@ -124,7 +124,7 @@ func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluatio
 	}
 }
 
-// since returns the time that the last assessment has noted, else now.
+// since returns the time that the last assessment recorded for key, or now if there is none.
 func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	if at, noted := last[key]; noted {
 		return at
@@ -164,8 +164,8 @@ func begins(container uint64, from, to time.Time, interval time.Duration) bool {
 	return nextInterval(container, from, interval) != nextInterval(container, to, interval)
 }
 
-// nextInterval returns when the next interval of a container begins, in nanoseconds since 1970. Each container has
-// other intervals.
+// nextInterval returns when the next interval of a container begins, in nanoseconds since 1970. The intervals are
+// offset by a hash of the container's id.
 func nextInterval(container uint64, at time.Time, interval time.Duration) int64 {
 	h := fnv.New64a()
 	_, _ = h.Write(table.U64(container)) // never fails

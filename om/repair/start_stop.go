@@ -59,8 +59,9 @@ func (m *Manager) balancing() *balancer {
 // A datanode with less than this share of its capacity left is about to refuse blocks.
 const nearlyFull = 0.05
 
-// balanceIfFull starts the balancer if some datanodes are nearly full while others are much emptier. One new disk in a
-// full store can take no stripe before the others have room too. It does so when disks have changed, or once an hour.
+// balanceIfFull starts the balancer if some datanodes are nearly full while others are much emptier. Adding one disk to
+// a full store does not help by itself, because a stripe needs room on several disks. The balancer is started at most
+// once an hour, unless the total capacity changes.
 func (s *survey) balanceIfFull() {
 	capacity, full := uint64(0), false
 	for _, n := range s.targets {

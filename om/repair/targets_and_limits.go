@@ -16,14 +16,14 @@ const checkShare = 0.25
 
 // step is one thing to do: an order to a datanode, or a change of the metadata. Manager.carryOut does it.
 type step struct {
-	evaluation.Action // Node is chosen; Adopt: it replaces the node Replaces
+	evaluation.Action // with Node filled in; for Adopt, Node takes the place of Replaces
 	container         uint64
 	sources           []source // Copy, Repair, Rebuild: to read from, the best first
 	bytes             uint64   // Copy, Rebuild: estimated
 	locals            []uint64 // Repair: of these blocks only
 	check             *check   // Repair: the check that it belongs to, or nil
-	balance           bool     // the balancer's
-	converts          bool     // Copy, Rebuild: of another scheme than the container has
+	balance           bool     // the balancer has planned the step
+	converts          bool     // Copy, Rebuild: the step is part of a conversion to another scheme
 	before            []string // Switch: the members until now
 }
 
@@ -51,7 +51,7 @@ func (s *step) isHeavy() bool {
 	return s.adds() || s.Kind == evaluation.Repair
 }
 
-// adds reports whether the step writes a replica or a shard, which the round after it takes in.
+// adds reports whether the step writes a replica or a shard, which a later round handles in Manager.arrivals.
 func (s *step) adds() bool { return s.Kind == evaluation.Copy || s.Kind == evaluation.Rebuild }
 
 // load holds the running and the planned orders.
@@ -61,11 +61,11 @@ type load struct {
 	busy     map[uint64]bool     // containers with an order, or with a failure that is remembered
 	heavy    int
 	arriving map[uint64]int // copies by container
-	moves    []*step        // the balancer's
+	moves    []*step        // the balancer's steps
 
 	rebuilds    map[uint64][]*step // by container
 	converting  map[string]bool    // nodes that carry out a conversion
-	conversions map[uint64]bool    // and their containers
+	conversions map[uint64]bool    // containers that are being converted
 	incoming    map[string]uint64  // bytes that orders are going to write, by node
 }
 
@@ -101,15 +101,15 @@ func (l *load) add(s *step) {
 	}
 }
 
-// plan is what a round is going to do. Making a plan changes nothing, so a plan can also be shown only.
-// Planned steps count towards the limits like running orders.
+// plan is what a round is going to do. Making a plan changes nothing, so a dry run can show it. Planned steps count
+// towards the limits like running orders.
 type plan struct {
 	*survey
 	*assessment
 	unlimited bool // all steps that are necessary now, not only those within the limits
 	steps     []*step
 	checks    []checking
-	useless   map[replicaKey]bool // reports of bad blocks that lead to no step; true: of a member
+	useless   map[replicaKey]bool // replicas whose bad blocks lead to no step; true if the replica is a member
 	bal       *balancer           // the running one, or nil
 	balanced  outcome             // for bal
 }
@@ -179,8 +179,8 @@ func (p *plan) act(c evaluation.Container, a evaluation.Action) {
 			return
 		}
 	case evaluation.Delete, evaluation.Discard:
-		// Clients may still read it. And a member may only seem to be alive: if its disks moved to a
-		// new node, this replica is the member's own.
+		// Wait before deleting, because clients may still be reading the replica. Also, a member may only seem to be
+		// alive: if its disks have moved to a new node, this surplus replica is really the member's replica.
 		if p.taken[s.replica()] ||
 			p.at.Sub(p.surplus[s.subject()]) < max(p.cfg.DeleteGrace, p.cfg.StaleAfter) {
 			return
@@ -247,8 +247,8 @@ func (p *plan) room(target, source string, share float64) bool {
 	return p.unlimited || (p.to[target] < limit && (source == "" || p.from[source] < limit) && p.heavy < total)
 }
 
-// target chooses a node for a new replica, "" if there is none. It has no replica, no recent failure
-// and enough space, and is in the safest failure domain next to the other replicas.
+// target chooses a node for a new replica, "" if there is none. The node has no replica, no recent failure and enough
+// space, and is in the safest failure domain relative to the other replicas.
 func (p *plan) target(c evaluation.Container, a evaluation.Action, bytes uint64) string {
 	others := c.DomainsWithout(a.Replaces)
 	var candidates []fleet.Candidate
@@ -271,8 +271,8 @@ func (p *plan) free(c evaluation.Container, node string) bool {
 		!slices.ContainsFunc(c.Replicas, func(x evaluation.Replica) bool { return x.Node.ID == node })
 }
 
-// holds reports whether the node has a replica. It may be the only one, if the node has returned under
-// another id; then it is only compared with om's list.
+// holds reports whether the node has a replica. If the node has returned under a new id, its replica may be the only
+// one. That replica needs no source, and is only compared with om's list.
 func holds(c evaluation.Container, node string) bool {
 	return slices.ContainsFunc(c.Replicas, func(x evaluation.Replica) bool {
 		return x.Node.ID == node && x.Report != nil
@@ -316,7 +316,7 @@ func (p *plan) rank(x evaluation.Replica) int {
 	return n
 }
 
-// replaceBlocks plans repairs of bad blocks, one step per replica. They come first.
+// replaceBlocks plans repairs of bad blocks, one step per replica. These repairs are planned before all other work.
 func (p *plan) replaceBlocks() error {
 	bad := p.damage.noted()
 	for _, at := range inOrder(bad) {
@@ -331,8 +331,8 @@ func (p *plan) replaceBlocks() error {
 		if member && p.view.Health(at.node) == fleet.Dead {
 			continue // it may come back; if not, it is replaced
 		}
-		// Both wait for the same pause after a failure. If this repair always came first, a lost block would keep the
-		// only step that reads from the backup from getting its turn.
+		// Let a check that reads from the backup go first. The check and this repair share one retry delay, so the
+		// failing repair of a lost block would otherwise starve the only step that can restore the block.
 		k := p.damage.check(at.container)
 		if member && k != nil && k.backup != nil && !k.ordered[at.node] && c.Info.State >= dnpb.ContainerState_CLOSED {
 			continue

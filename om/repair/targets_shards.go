@@ -39,7 +39,7 @@ func (s *survey) spare(n fleet.Candidate) uint64 {
 	return n.Remaining - min(n.Remaining, fleet.LeastRoom(s.used[n.ID].Capacity, s.cfg.MinFree))
 }
 
-// roomy returns those of the nodes that have room for more bytes when all orders are carried out.
+// roomy returns the nodes that will still have room for the given bytes after all running and planned orders.
 func (p *plan) roomy(nodes []fleet.Candidate, bytes uint64) (list []fleet.Candidate) {
 	for _, n := range nodes {
 		if p.spare(n) >= max(p.incoming[n.ID]+bytes, 1) {
@@ -91,8 +91,8 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action) {
 	}
 }
 
-// decode plans all copies that bring an encoded container back to replicas, or none: copies of many containers
-// that are each short of one would only fill the disks.
+// decode plans all copies that bring an encoded container back to replicas, or none. Many conversions that each lack
+// one copy could not finish, and would only fill the disks.
 func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action) {
 	bytes := c.ShardBytes(ompb.Scheme{})
 	candidates := slices.DeleteFunc(p.roomy(p.targets, bytes),
@@ -155,7 +155,7 @@ func (p *plan) spares(c *evaluation.Container, lost bool) []fleet.Candidate {
 	})
 }
 
-// nearlyFits reports whether a node has room for a rebuild with the part of its reserve that this may use.
+// nearlyFits reports whether a node has room for a rebuild, counting the part of its reserve that rebuilds may use.
 func (s *survey) nearlyFits(n fleet.Candidate, bytes uint64) bool {
 	return n.Remaining+min(s.cfg.MinFree, s.used[n.ID].Capacity/50) >= bytes
 }
@@ -187,8 +187,8 @@ func (p *plan) crowded(c *evaluation.Container) int {
 	return slices.Index(exposures, slices.Min(exposures))
 }
 
-// filled returns the nodes of a switch, with a registered node for each shard that none has, or nil if there are
-// too few. It prefers nodes that can rebuild the shard; any other is replaced like a member that has failed.
+// filled returns the nodes of a Switch with each "" replaced by a registered node, or nil if there are too few nodes.
+// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed member.
 func (p *plan) filled(nodes []string) []string {
 	if !slices.Contains(nodes, "") {
 		return nodes

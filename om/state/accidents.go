@@ -10,12 +10,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Accidents are derived from the removals of a bucket whenever somebody asks. So they cost a deletion nothing, and
-// describe only what can still be brought back.
+// Accidents are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
+// describe only what can still be restored.
 
 const (
 	accidentPause = time.Minute // the longest pause between two changes of an accident
-	maxAccidents  = 200         // in a list, while it is made
+	maxAccidents  = 200         // the limit while a list is being built
 )
 
 func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
@@ -28,8 +28,8 @@ func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Accidents{Accidents: list}}, nil
 }
 
-// FindAccidents adds the next page of the removals of a bucket to a list. Only keys with the prefix count. It
-// calls each, unless that is nil, with these removals and the names of their rows in table.Past.
+// FindAccidents adds the next page of the removals of a bucket to a list. Only keys with the prefix count. If each is
+// not nil, it is called with every such removal and the name of its row in table.Past.
 func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.AccidentList,
 	each func(r *ompb.Removal, past []byte)) {
 	if len(list.Next) == 0 {

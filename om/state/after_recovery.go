@@ -12,7 +12,7 @@ import (
 // recoveryRow is the row of table.IDs with the id of the last recovery.
 const recoveryRow = "recovery"
 
-// unknownIDs is more than the ids that can have been used since the state was copied.
+// unknownIDs is an upper bound on the number of ids that may have been used since the state was copied.
 const unknownIDs = 1 << 40
 
 // Recovery returns the id of the last ResumeFromCopy, 0 if there was none.

@@ -76,8 +76,8 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 	return nil
 }
 
-// addPart makes p the last part of k, and returns the parts that k gets. These are two for the
-// first append to an object of a single PUT.
+// addPart makes p the last part of k, and returns the parts to add. The first append to an object from a single PUT
+// adds two parts: the original content and p.
 func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 	if k.Appends == nil {
 		if len(k.Parts) == 0 && k.Size > 0 {

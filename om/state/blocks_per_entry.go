@@ -8,8 +8,8 @@ import "github.com/mini-ozone/mini-ozone/internal/ozerr"
 // blocks count too, because their rows change.
 const MaxMoved = 200_000
 
-// An event counts as eventCost blocks, and one more for each metaPerBlock bytes of metadata, by the size
-// of its row.
+// To account for the size of its row, an event counts as eventCost blocks, plus one block for every metaPerBlock bytes
+// of metadata.
 const (
 	eventCost    = 10
 	metaPerBlock = 100

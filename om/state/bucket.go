@@ -266,11 +266,11 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Buckets{Buckets: list}}, nil
 }
 
-// maxLookedUp is more than the buckets of a page.
+// maxLookedUp is how many buckets s3Buckets looks up one by one. It is a little more than a full page.
 const maxLookedUp = 1100
 
-// s3Buckets calls add for the buckets of S3 that r may want, in order of their names, until it returns false. If few of
-// them belong to the owner, it searches the bytes of all rows, which is much faster than looking each up.
+// s3Buckets calls add for the S3 buckets that may match r, in name order, until add returns false. After maxLookedUp
+// buckets, it searches the raw rows for the owner's name, which is much faster than looking up each bucket.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
 	n, rest := 0, ""
 	for name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {

@@ -17,11 +17,11 @@ type edit struct {
 
 	getsID   bool          // the new version gets an id from om
 	byDate   bool          // the new version goes where its date belongs; otherwise it becomes the newest
-	afterNs  int64         // the newest version also gets a later order than this
+	afterNs  int64         // unless byDate is set, the new version is ordered after this time
 	appended *ompb.KeyInfo // blocks and parts that a change in place adds
 	bypass   bool          // the caller may bypass a GOVERNANCE retention
-	prepaid  amount        // the share of new that the usage counts already, as parts of an upload
-	lockedBy *ompb.Author  // who has chosen the first locks of new, by creating its upload; nil: the caller
+	prepaid  amount        // the part of new that the usage already counts as parts of an upload
+	lockedBy *ompb.Author  // the creator of the upload, who chose the first locks of new; nil: the caller
 	event    string        // the notification about the edit; "": none
 }
 
@@ -31,8 +31,8 @@ func (e *edit) inPlace() bool { return sameVersion(e.old, e.new) }
 // growth returns how much the edit adds to the usage.
 func (e *edit) growth() amount { return sizeOf(e.new).minus(sizeOf(e.old)) }
 
-// change makes edits of the versions in a bucket, one after the other. No other code writes versions, which
-// internal/coderules checks.
+// change applies edits to the versions in a bucket, in order. No other code writes versions; internal/coderules
+// enforces this rule.
 //
 // Invariant: all checks come before the first write that a client could see, so either all edits are made or none.
 func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
@@ -154,7 +154,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	}
 	c.beginPeriod(why, v)
 	v.AddedIndex, v.AddedBy = c.index, ""
-	if v.Serial != 0 { // an undo puts it back
+	if v.Serial != 0 { // an undo is restoring an existing version
 		return
 	}
 	c.noteFirstLocks(b, v, e.lockedBy)
@@ -190,6 +190,6 @@ func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
 // writer returns the actor who has made a version the current one.
 func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }
 
-// author returns the actor who has added a version to its key. The writer is another one if the removal of newer
-// versions has made the version current again.
+// author returns the actor who has added a version to its key. The writer can differ from the author if the removal of
+// newer versions has made the version current again.
 func author(v *ompb.KeyInfo) string { return cmp.Or(v.AddedBy, writer(v)) }

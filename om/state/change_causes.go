@@ -5,12 +5,12 @@ import "github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 // cause is the reason for a change of versions. It holds all rules that depend on the reason.
 type cause struct {
 	quota      bool // the change must fit into the quotas
-	replicates bool // it is sent to the targets of replication
+	replicates bool // the change is sent to the replication targets
 	listed     bool // its removals appear in the list of accidents
 	expires    bool // its deletions are reported as expirations
-	undo       bool // it brings back what the bucket had, and must lose nothing that the bucket has now
-	inherits   bool // it only stores a version that clients see already
-	releases   bool // it may weaken any retention
+	undo       bool // the change restores earlier data, and must not lose any current data
+	inherits   bool // the change only stores a version that clients of a fork already see
+	releases   bool // the change may weaken any retention
 }
 
 // Copies from another store are not replicated, so two sites cannot send a change back and forth. As in AWS, neither
@@ -23,7 +23,7 @@ var (
 	byUndo      = cause{quota: true, replicates: true, listed: true, undo: true}
 	byAdminUndo = cause{replicates: true, undo: true}
 	byFork      = cause{inherits: true}
-	byRelease   = cause{releases: true} // a target would refuse it
+	byRelease   = cause{releases: true} // not replicated, because a target would refuse the change
 )
 
 // cause returns the cause of the changes that the request asks for.

@@ -100,7 +100,7 @@ func (c *call) indexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// reindex writes the rows again by which a version in table.Versions is found.
+// reindex rewrites the index rows that point to a version in table.Versions.
 func (c *call) reindex(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	c.indexVersionID(b, v)
 	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))

@@ -33,7 +33,7 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 	return b
 }
 
-// brief removes what can be large from k, because responses are stored as rows, and what only om needs.
+// brief clears the fields of k that only om needs, and those that can be large, because responses are stored as rows.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	k.Blocks, k.Parts, k.Acl, k.Appends, k.LockChanges = nil, nil, nil, nil, nil
 	k.Latest, k.Imported, k.Replicated, k.Writer, k.AddedBy, k.ByUndo = false, false, false, "", "", false

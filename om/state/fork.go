@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// A fork is a bucket to which the leader copies the keys of a pinned state of its source, in their order.
-// Reads find the other keys in the source. A change of such a key first copies it (inherit).
+// A fork is a bucket into which the leader copies a pinned state of a source bucket, in key order. Keys that are not
+// copied yet are read from the source. A change to such a key copies the key first (see inherit).
 
 // maxForks is the number of forks that can be copied from a bucket at a time.
 const maxForks = 1000
@@ -71,7 +71,7 @@ func checkCopied(b *ompb.BucketInfo) error {
 	return nil
 }
 
-// inSource reports whether b is a fork that has not got a key from its source yet.
+// inSource reports whether b is a fork to which this key has not been copied yet.
 func (c *call) inSource(b *ompb.BucketInfo, key string) bool {
 	return b.Fork != nil && key > b.Fork.CopiedTo && !table.Inherited.Has(c.tx, table.ObjectKey(b.Id, key))
 }
@@ -155,7 +155,7 @@ func (c *call) copyPage(b *ompb.BucketInfo, limit int) bool {
 // endFork makes a complete fork an ordinary bucket.
 func (c *call) endFork(b *ompb.BucketInfo) {
 	f := b.Fork
-	if h := table.Histories.Get(c.tx, table.U64(f.SourceId)); h != nil { // nil: deleted, and it had no keys
+	if h := table.Histories.Get(c.tx, table.U64(f.SourceId)); h != nil { // nil: the source was empty and is deleted
 		unpin(f.SourceId, h, f.SourceIndex)
 		c.putHistory(f.SourceId, h)
 	}
@@ -185,7 +185,7 @@ func (c *call) listForkVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb
 	return &ompb.Response{Result: &ompb.Response_Versions{Versions: list}}, nil
 }
 
-// RowsOfForks returns how many keys the forks of a bucket may still have to copy, if there is one more.
+// RowsOfForks estimates how many keys the forks of a bucket would still have to copy if one more fork were created.
 func RowsOfForks(tx *table.Txn, source *ompb.BucketRef) uint64 {
 	c := &call{tx: tx}
 	b, err := c.sharedBucket(source, "")

@@ -1,4 +1,4 @@
-// What a check of the store (om/check) changes: its record, and rows that follow from other rows.
+// The changes that a check of the store (om/check) makes: it records its result, and corrects derived rows.
 //
 // Invariant: the check has read an earlier state, so each correction is confirmed here against the present one. No
 // correction removes a reference or frees a block.
@@ -63,7 +63,7 @@ func (c *call) mendBlock(holders *References, m *ompb.BlockMend) {
 	}
 }
 
-// blocksOf returns the blocks of what a reference names, none if that does not exist.
+// blocksOf returns the blocks of the version or part that a reference names, or nil if there is no such row.
 func (r *References) blocksOf(name reference) []*commonpb.Block {
 	switch {
 	case len(name) < 1+8+positionSize:
@@ -94,7 +94,7 @@ func (c *call) mendCounter(m *ompb.CounterMend) {
 	}
 }
 
-// mendVersion has the version in a row of table.Versions indexed again.
+// mendVersion rebuilds the index rows for one row of table.Versions.
 func (c *call) mendVersion(buckets map[uint64]*ompb.BucketInfo, row []byte) {
 	if v := table.Versions.Head(c.tx, row); v != nil {
 		if b := buckets[binary.BigEndian.Uint64(row)]; b != nil {

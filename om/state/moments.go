@@ -15,7 +15,7 @@ import (
 // A moment is a second in which something changed, with the raft index of the first change. Moments
 // translate times to states. Everything else uses raft indexes, whose order no clock can disturb.
 
-// present is the raft index for the newest state, whatever happens next.
+// present is a sentinel raft index that always refers to the newest state.
 const present = math.MaxUint64
 
 // seconds returns the second of a time, since 1970.
@@ -24,8 +24,8 @@ func seconds(ns int64) int64 { return ns / int64(time.Second) }
 // nextSecond returns the beginning of the second after a time.
 func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) }
 
-// noteMoment adds a moment if this entry is the first of its second. All its requests had arrived when
-// the first one was dated, so they all count for that second.
+// noteMoment adds a moment if this raft entry is the first in its second. All requests of the entry had arrived when
+// the first request got its timestamp, so they all belong to that second.
 func (c *call) noteMoment() {
 	all, second := c.clusterHistory(), seconds(c.latest())
 	if second == all.LastSecond {
@@ -56,15 +56,15 @@ func (c *call) indexAt(ns int64) uint64 {
 	return c.newestIndex()
 }
 
-// resolve returns the raft index of the state that at names, if the bucket has had that state and still has all of it.
+// resolve returns the raft index of the state that at names. It fails unless the bucket's history covers that state.
 func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 	index, incomplete, err := c.resolveWhatIsLeft(b, at)
 	switch err = cmp.Or(err, c.checkInWindow(b, at, index)); {
 	case err != nil:
 		return 0, err
-	case at.GetIndex() > index: // it would be a second name for the present
+	case at.GetIndex() > index: // a future index would be an alias for the present
 		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", at.GetIndex())
-	case !incomplete || at.GetSnapshot() != "": // a purge has erased objects in it on purpose
+	case !incomplete || at.GetSnapshot() != "": // a snapshot lacks only objects that were purged on purpose
 		return index, nil
 	}
 	return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
@@ -99,7 +99,7 @@ func isThinned(h *ompb.BucketHistory, index uint64) bool {
 }
 
 // resolveWhatIsLeft returns the raft index of the state that at names, and whether versions of that state may have been
-// dropped. For a time before all moments, it is the index of the oldest one.
+// dropped. For a time before all moments, the result is the index of the oldest moment.
 func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64, incomplete bool, err error) {
 	all, h, index := c.clusterHistory(), c.history(b), c.newestIndex()
 	switch p := at.GetPoint().(type) {

@@ -53,8 +53,8 @@ func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *omp
 	return cmp.Or(checkRetention(retention, c.earliest()), checkACL(acl))
 }
 
-// changeLock changes a lock of v in the name of an author, or with nil, of the caller. The change always gets the
-// present time, so an old upload cannot bring a lock that is final at once.
+// changeLock changes a lock of v on behalf of by, or of the caller if by is nil. The change always gets the current
+// time, so that completing an old upload cannot create a lock that is immediately final.
 func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockChange) {
 	if change.By = c.newAuthor(); by != nil {
 		change.By.User, change.By.AccessKey = by.User, by.AccessKey

@@ -35,8 +35,8 @@ func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 }
 
 // expireHistory drops past versions in the order of their removal, up to the index that the leader has chosen
-// (om/history/undo_window.go). It passes those that are pinned, and looks at them again only after unpin.
-// Thinning also passes the older versions, and leaves it to the leader to remember how far it has come.
+// (om/history/undo_window.go). Pinned versions are skipped, and are revisited only after unpin. Thinning also skips
+// versions written before r.WrittenFrom, and relies on the leader to remember its progress.
 func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	out, h := &ompb.Dropped{}, table.Histories.Get(c.tx, table.U64(r.BucketId))
 	if h == nil {
@@ -96,9 +96,9 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index) // anybody may have appended
 }
 
-// noteThinned records that the states from the raft index written up to a removal lack its version.
+// noteThinned records that the version of rm is missing from all states between the index written and its removal.
 func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
-	first := h.ThinnedIndex <= h.OldestIndex // of those that still matter
+	first := h.ThinnedIndex <= h.OldestIndex // any earlier thinning has left the undo window
 	if first || written < h.ThinnedFrom {
 		h.ThinnedFrom = written
 	}
@@ -107,7 +107,7 @@ func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 	}
 }
 
-// noteLossForUndo records which undos would have needed an evicted version, although their moment does not show it.
+// noteLossForUndo records which kinds of undo need an evicted version even if their target state does not show it.
 func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
 	if author(v) != rm.User {
 		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
@@ -176,13 +176,13 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	if out.Next == nil {
 		out.Forks = c.forksOf(b)
 	}
-	// Also if nothing was dropped: the backup may have what the bucket did not keep.
+	// Record the purge even if nothing was dropped, because the backup may hold data that the bucket did not keep.
 	c.changeBackupNeeds(func(n *ompb.BackupNeeds) { n.PurgedNs = c.now() })
 	c.putOrForget(b.Id, h)
 	return droppedResponse(out), nil
 }
 
-// shownBy returns the snapshots that show the version. They must be in the order of their states.
+// shownBy returns the snapshots that show the version. snapshots must be sorted by raft index.
 func (r removal) shownBy(snapshots []*ompb.SnapshotInfo) []*ompb.SnapshotInfo {
 	from := func(index uint64) int {
 		return sort.Search(len(snapshots), func(i int) bool { return snapshots[i].Index >= index })
@@ -224,8 +224,8 @@ func droppedResponse(d *ompb.Dropped) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Dropped{Dropped: d}}
 }
 
-// drop removes a past version for good, and counts it in out. It reports false if the entry has moved too
-// many blocks for that.
+// drop permanently removes a past version, and counts it in out. It returns false if the removal would take the raft
+// entry beyond MaxMoved.
 func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) bool {
 	v := table.Past.Get(c.tx, p.row())
 	if v == nil {

@@ -44,11 +44,11 @@ func (p pastVersion) reference() reference {
 	return append(reference{pastReferenceKind}, p.removalRow()...)
 }
 
-// wasCurrent reports whether some state shows a past version. The periods of those of a key do not overlap.
+// wasCurrent reports whether a past version was current in some state. The periods of a key's versions never overlap.
 func wasCurrent(v *ompb.KeyInfo, removed position) bool { return v.CurrentSince < removed.index }
 
-// moveToPast moves a version that is removed to the past versions, with its blocks, and reports whether it has done
-// so. next replaces the version, and may be nil.
+// moveToPast moves a removed version and its block references to the history, and reports whether the history has kept
+// the version. next is the version that replaces v, or nil.
 func (c *call) moveToPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo) bool {
 	r := &ompb.Removal{CurrentSince: v.CurrentSince, Erased: b.Versioning != ""}
 	if !isCurrent(v) {
@@ -68,8 +68,8 @@ func (c *call) moveToPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo) 
 	return true
 }
 
-// copyToPast adds a copy of the current version, which next makes a noncurrent one, to the past versions.
-// So the states of a bucket never depend on its noncurrent versions. cur may be only a head.
+// copyToPast copies the current version to the history when next makes it noncurrent, so that the past states of a
+// bucket never depend on its noncurrent versions. cur may be only a head.
 func (c *call) copyToPast(b *ompb.BucketInfo, why cause, cur, next *ompb.KeyInfo) {
 	r := &ompb.Removal{CurrentSince: cur.CurrentSince}
 	if c.becomesPast(b, why, cur, next, r) {
@@ -86,15 +86,15 @@ func (c *call) addCopy(b *ompb.BucketInfo, key string, r *ompb.Removal) {
 	}
 }
 
-// snapshotsLoseTags reports whether a change in place gives new tags to a version that a snapshot or a fork shows.
-// Those then get a past version with the old tags, and the version begins a new period.
+// snapshotsLoseTags reports whether a change in place gives new tags to a version that a snapshot or a fork shows. The
+// snapshot or fork then gets a past version with the old tags, and the version begins a new period.
 func (c *call) snapshotsLoseTags(b *ompb.BucketInfo, e *edit) bool {
 	return isCurrent(e.old) && !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags()) &&
 		pinned(c.history(b), e.old.CurrentSince, c.index)
 }
 
-// changeCopies gives the past versions that are copies of v its tags, ACL and locks. Otherwise the past, and an
-// undo, would grant what has been revoked. Snapshots keep their tags.
+// changeCopies applies the tags, ACL and locks of v to its copies in the history. Otherwise a read of the past, or an
+// undo, would grant access that has been revoked. Copies that a snapshot shows keep their tags.
 func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	h := c.history(b)
 	if h.Objects == 0 || (isCurrent(v) && v.CurrentSince == v.AddedIndex && !v.ByUndo) { // no period of v has ended
@@ -140,8 +140,8 @@ func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo,
 	case r.Erased:
 		return true
 	}
-	// No time names a version that was written in this second. So a key that one user rewrites all the
-	// time leaves one past version a second.
+	// A version that is written and replaced within one second cannot be addressed by time, and need not be kept. A key
+	// that one user rewrites constantly therefore leaves one past version per second.
 	rewritten := r.Overwritten && v.AddedIndex >= c.clusterHistory().LastIndex && writer(v) == c.actor() && !why.undo
 	return !rewritten && v.AddedIndex < c.index
 }

@@ -137,8 +137,8 @@ func firstKey(a, b string) string {
 	return min(a, b)
 }
 
-// take moves beyond a key, which must not be after the next one. It returns the version that the key has
-// in the state, or nil.
+// take advances the walk past key, which must not sort after w.key(). It returns the version that the key has in the
+// state, or nil.
 func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
 	if w.inKeys && table.Keys.Name(w.keys) == key {
 		v = w.visible(table.Keys, w.keys)

@@ -37,7 +37,7 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index u
 	return bytes
 }
 
-// BucketOf returns the bucket that has a history, which may be a deleted one. It must not be changed.
+// BucketOf returns the bucket, possibly deleted, to which a history belongs. The caller must not modify the result.
 func BucketOf(tx *table.Txn, h *ompb.BucketHistory) *ompb.BucketInfo {
 	b, _ := (&call{tx: tx}).sharedBucket(&ompb.BucketRef{Volume: h.Volume, Bucket: h.Bucket}, "")
 	if h.Deleted != nil || b == nil {

@@ -95,7 +95,7 @@ func (c *call) targetKeepsVersions(b *ompb.BucketInfo, key string) bool {
 	})
 }
 
-// dateBefore returns the date with which v is sent so that it comes before a newer version; 0: its own.
+// dateBefore returns the date to send with v so that v sorts before a newer version, or 0 if v's own date will do.
 func dateBefore(v *ompb.KeyInfo, newer int64) int64 {
 	if v.ModifiedNs < newer {
 		return 0
@@ -103,7 +103,7 @@ func dateBefore(v *ompb.KeyInfo, newer int64) int64 {
 	return newer - 1
 }
 
-// dateOfOlder is dateBefore the newest version of the key, if that is another one.
+// dateOfOlder returns dateBefore for v and the newest version of its key, or 0 if v is the newest.
 func (c *call) dateOfOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
 	if newest := c.newest(b, v.Key); orderOf(v).older(orderOf(newest)) {
 		return dateBefore(v, newest.ModifiedNs)
@@ -111,7 +111,7 @@ func (c *call) dateOfOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
 	return 0
 }
 
-// mark adds a row about v. t belongs to the row of targets in this transaction.
+// mark adds a row for v to table.Unsent. t must point into the row that c.targets returns in this transaction.
 func (c *call) mark(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent) {
 	row.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index))
 	row.Key, row.VersionId, row.TimeNs = v.Key, sentAs(t, v), c.now()
@@ -155,7 +155,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 			t.LeftOut++
 			continue
 		}
-		// A scan deletes nothing. What a target without versions has in place of a marker may be its own.
+		// A scan deletes nothing: where this bucket has a delete marker, an unversioned target may have its own object.
 		if existing && (t.Address.Versions || newest) &&
 			(!v.DeleteMarker || (rule.DeleteMarkers && t.Address.Versions)) {
 			c.mark(t, v, row)
@@ -201,8 +201,8 @@ func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 	return false
 }
 
-// deletionIsUnsent reports whether a version that does not exist still has rows. Then the other site may not know that
-// it was deleted, and its copy must not bring it back.
+// deletionIsUnsent reports whether a version that no longer exists still has rows in table.Unsent. If so, the other
+// site may not know of the deletion, and a copy from that site must not bring the version back.
 func (c *call) deletionIsUnsent(b *ompb.BucketInfo, key, id string) bool {
 	return slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
 		asSent, _ := c.unsentCount(t, key, id)

@@ -40,7 +40,7 @@ func (c *call) replicatedTo(b *ompb.BucketInfo) []*ompb.ReplicationTarget {
 	return c.targets(b.Id).Targets
 }
 
-// replicatesVersions reports whether a target gets the versions of b, and sorts them by date.
+// replicatesVersions reports whether any target receives the versions of b. Such a target sorts versions by date.
 func (c *call) replicatesVersions(b *ompb.BucketInfo) bool {
 	return slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
 		return t.Address.Versions && len(t.Rules) > 0
@@ -125,7 +125,7 @@ func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) erro
 	return checkShort(a.Url, a.Bucket, a.Region, a.Path, a.AccessKey, a.Secret, string(a.SealedSecret))
 }
 
-// setRules replaces the rules of all targets. If those of a target stay the same, so does its progress.
+// setRules replaces the rules of all targets. A target whose rules are unchanged keeps its progress.
 func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *ompb.ChangeTargets_Rules) error {
 	if proto.Size(set)-len(set.Document) > maxRuleBytes || (len(set.Rules) == 0) != (len(set.Document) == 0) {
 		return ozerr.New(ozerr.InvalidArgument, "rules need a document, and can have %d bytes", maxRuleBytes)
@@ -167,7 +167,7 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 	t.Resyncing = t.Resyncing && t.Scan != nil
 }
 
-// beginRule makes a rule count from now on, and for existing versions if it says so.
+// beginRule applies a rule to all future changes, and to existing versions too if the rule asks for that.
 func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
 	if r.Since, r.Scanning = c.index, false; r.Existing && !r.Disabled {
 		c.scanFor(t, r)
@@ -185,8 +185,8 @@ func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule
 	t.LeftOut = 0
 }
 
-// doubtTargets notes that the replicas may have followed changes that this state lacks. It starts no scan: that could
-// not tell an object that was lost at a target from one that a client has deleted there.
+// doubtTargets notes that the targets may have received changes that this state lacks. It starts no scan, because a
+// scan could not tell an object that was lost at a target from an object that a client has deleted there.
 func (c *call) doubtTargets() {
 	for _, all := range allRows(table.Targets.Scan(c.tx, nil, nil)) {
 		all.MarkUnchecked(c.index)

@@ -15,7 +15,7 @@ import (
 
 const (
 	scanPage   = 500    // versions that one request looks at
-	scanBehind = 10_000 // a scan pauses while so many rows wait, so that new changes do not wait for all of it
+	scanBehind = 10_000 // a scan pauses at this backlog of rows, so that new changes do not wait for the whole scan
 )
 
 // unsentRows returns the prefix of the waiting or the failed rows of a target in table.Unsent.

@@ -22,7 +22,7 @@ func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
 	return &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
 }
 
-// watchSettings returns a function that adds to the history those of the settings that have changed meanwhile.
+// watchSettings reads the named settings, and returns a function that records any changes to them in the history.
 func (c *call) watchSettings(b *ompb.BucketInfo, names ...string) (record func()) {
 	var before []*ompb.Setting
 	for _, name := range names {
@@ -43,7 +43,7 @@ func (c *call) newAuthor() *ompb.Author {
 	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, TimeNs: c.earliest(), Position: at}
 }
 
-// defaultSince returns the default retention of b, or nil if the bucket had another one at a raft index.
+// defaultSince returns the default retention of b, or nil if the default was different at the given raft index.
 func (c *call) defaultSince(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
 	if b.ObjectLock.GetMode() == "" {
 		return nil

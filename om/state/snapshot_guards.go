@@ -13,7 +13,7 @@ import (
 // snapshotRoot is the folder in which clients see the snapshots of a bucket (package client/snapshotpath).
 const snapshotRoot = ".snapshot/"
 
-// checkFolderEmpty returns an error if stored objects would hide a snapshot with this name, or with "", their list.
+// checkFolderEmpty fails if stored objects would hide the named snapshot, or the list of snapshots if name is "".
 func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
 	folder := strings.TrimSuffix(snapshotRoot+name, "/") + "/"
 	list, err := c.listVersions(b, &ompb.ListVersions{Prefix: folder, Limit: 1})
@@ -94,7 +94,7 @@ func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	c.putHistory(b.Id, h)
 }
 
-// keepsFewer reports whether a schedule that keeps n snapshots of a kind deletes some earlier than one that keeps old.
+// keepsFewer reports whether changing a schedule from old to n snapshots of a kind would delete any snapshot earlier.
 func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
 	var taken uint32
 	for _, s := range Snapshots(c.tx, b.Id) {

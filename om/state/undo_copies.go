@@ -14,7 +14,7 @@ import (
 // The writer of a copy from another store chooses its date and its id, so the copy can pose as any version of its key.
 // An exact undo therefore moves the copies that have arrived since its moment to the history.
 
-// isCopy reports whether the writer of v, which may be nil, has chosen its date or its id. A head is not enough.
+// isCopy reports whether the writer of v has chosen its date or its id. v may be nil, but must not be only a head.
 func isCopy(v *ompb.KeyInfo) bool {
 	_, own := parseVersionID(v.GetVersionId())
 	return v.GetImported() || (v.GetVersionId() != "" && !own)
@@ -24,7 +24,7 @@ func isCopy(v *ompb.KeyInfo) bool {
 type storedVersions struct {
 	count      int
 	copies     []order       // of the versions that the undo removes, the oldest first
-	survivor   *ompb.KeyInfo // the head of the newest other version, or nil
+	survivor   *ompb.KeyInfo // the head of the newest version that is not in copies, or nil
 	relabelled bool          // see isRelabelled
 }
 
@@ -79,8 +79,8 @@ func (c *call) returnID(b *ompb.BucketInfo, past *ompb.KeyInfo) error {
 	return c.change(b, c.cause(), edit{old: old, new: v})
 }
 
-// removalReplaces reports whether the removal of the copies is to take the place of a step for the current version.
-// That matters if the newest copy is dated ahead: a version above that copy would hide the copies that follow.
+// removalReplaces reports whether removing the copies makes the step for the current version unnecessary. This matters
+// if the newest copy is dated in the future: a version placed above that copy would hide copies that arrive later.
 func (k keyUndo) removalReplaces(step *ompb.UndoStep) bool {
 	if len(k.stored.copies) == 0 || k.c.targetKeepsVersions(k.bucket, k.cur.key) {
 		return false
@@ -97,8 +97,8 @@ func (k keyUndo) removalReplaces(step *ompb.UndoStep) bool {
 	return sameObject(next, step.Version)
 }
 
-// addRemovals adds the steps that remove the copies. step is that for the current version, or nil. The object that
-// is to be current stays, and the delete marker that is to be the newest is replaced.
+// addRemovals adds the steps that remove the copies. step is the step for the current version, or nil. A copy that
+// should end up as the newest version is kept if it is an object, and is replaced if it is a delete marker.
 func (k keyUndo) addRemovals(step *ompb.UndoStep) {
 	var newest *ompb.KeyInfo
 	if step == nil {

@@ -10,15 +10,15 @@ import (
 
 // period is a time during which a version was the current one of its key.
 type period struct {
-	pastVersion               // without a position, the period has not ended
+	pastVersion               // the position is zero if the period has not ended
 	version     *ompb.KeyInfo // without blocks and parts
 }
 
-// keyUndo decides which current version one key gets. The key returns to its state at one raft index: that of the
-// moment, or with PlanUndo.By, the last one before that user's changes.
+// keyUndo decides which version of one key an undo makes current. The key returns to its state at the moment that the
+// undo names or, if PlanUndo.By is set, to its last state before that user's changes.
 type keyUndo struct {
 	*undoPlanner
-	past   []pastVersion // those that were removed after the moment, the oldest first
+	past   []pastVersion // the versions that were removed after the moment, the oldest first
 	cur    period        // its version is nil if the key does not exist
 	stored storedVersions
 
@@ -78,8 +78,8 @@ func (k keyUndo) stepForNewKey() *ompb.UndoStep {
 	return nil
 }
 
-// target returns the raft index of the state to which the key returns, and that of the first change that is undone.
-// The latter is 0 if there is none.
+// target returns the raft index of the state to which the key returns, and the raft index of the first change to undo.
+// firstChange is 0 if there is nothing to undo.
 func (k keyUndo) target() (to, firstChange uint64) {
 	if k.r.By != "" {
 		firstChange = k.firstChangeOfUser()
@@ -95,10 +95,10 @@ func (k keyUndo) target() (to, firstChange uint64) {
 	}
 }
 
-// firstChangeOfUser goes back through the changes of the key since the moment, until it meets one of another user. It
-// returns the raft index of the earliest change of PlanUndo.By that it has passed, or 0. Undos and the appends of other
-// users do not stop it, because they would shield what an attacker has written. New tags do not count as changes.
-// Another user's copy counts as that user's change when an undo removes what was hiding the copy.
+// firstChangeOfUser walks backwards through the key's changes since the moment, and stops at a change by a user other
+// than PlanUndo.By. It returns the raft index of the earliest change by PlanUndo.By on the way, or 0. Undos and other
+// users' appends do not stop the walk, because they would shield an attacker's writes. New tags are not changes. If an
+// undo uncovers a copy that another user has imported, the copy counts as a change by that user.
 func (k keyUndo) firstChangeOfUser() (first uint64) {
 	passes := func(user string, index uint64, byUndo bool) bool {
 		if user == k.r.By && index > k.at {
@@ -139,7 +139,7 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 }
 
 // isShared reports whether both PlanUndo.By and another user have changed the key since the moment. The key then keeps
-// the other user's change. An attacker can cause that with a second identity, so the plan says it.
+// the other user's change. An attacker can cause that with a second identity, so the plan reports it.
 func (k keyUndo) isShared() bool {
 	if k.r.By == "" {
 		return false
@@ -164,8 +164,8 @@ func (k keyUndo) isShared() bool {
 	return ofUser && ofOther
 }
 
-// beforeEviction returns first, unless another user has overwritten p with a version that was evicted from the history
-// later. The key then gets p, which is the last version that is left.
+// beforeEviction normally returns first. If another user has overwritten p with a version that was later evicted from
+// the history, it returns the index of p's removal instead, so that the key returns to p, the last surviving version.
 func (k keyUndo) beforeEviction(first uint64, p period, r *ompb.Removal) uint64 {
 	evicted := first != 0 && r.GetOverwritten() && first <= k.c.history(k.source).ThinnedIndex &&
 		k.periodAt(first-1).version == nil
@@ -188,8 +188,8 @@ func (k keyUndo) periodAfter(index uint64) period {
 	return k.cur
 }
 
-// periodAt returns the period that the state at a raft index shows. Its version is nil if there is none. If that state
-// has expired, it is the first period that is left of those that began before the oldest complete state.
+// periodAt returns the period that covers a raft index, with a nil version if there is none. If the undo's target state
+// has expired, the result is the earliest surviving period, provided that it began by the oldest complete state.
 func (k keyUndo) periodAt(index uint64) period {
 	from := index
 	if index == k.existed {
@@ -201,9 +201,9 @@ func (k keyUndo) periodAt(index uint64) period {
 	return period{}
 }
 
-// lastUpload returns the last period of a deleted key, or one without a version if an administrator's undo or another
-// user than PlanUndo.By has deleted the key. An old version does not count if it only became current because newer
-// ones were deleted.
+// lastUpload returns the last period of a deleted key. The period has no version if the key was deleted by an
+// administrator's undo or by a user other than PlanUndo.By. An old version is skipped if it became current only because
+// newer versions were deleted.
 func (k keyUndo) lastUpload() period {
 	for _, name := range slices.Backward(k.past) {
 		p := k.read(name)
@@ -227,8 +227,8 @@ func writtenAt(v *ompb.KeyInfo) uint64 {
 	return v.AddedIndex
 }
 
-// noteTaken counts the key if a deleted bucket had another object there than the new one has. Equal ETags prove
-// nothing, because the writer of a copy can choose them.
+// noteTaken adds the key to plan.Taken if the deleted bucket and the new bucket have different objects under it. Equal
+// ETags prove nothing, because the writer of a copy can choose the ETag.
 func (k keyUndo) noteTaken() {
 	sameContent := func(p period) bool { return sameObject(p.version, k.cur.version) }
 	if k.source != k.bucket && !sameContent(k.periodAfter(k.at)) && !sameContent(k.lastUpload()) {

@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// undoPlanner makes a page of an undo.
+// undoPlanner builds one page of an undo plan.
 type undoPlanner struct {
 	c      *call
 	r      *ompb.PlanUndo
@@ -19,12 +19,12 @@ type undoPlanner struct {
 	source *ompb.BucketInfo // has the past versions: the bucket itself, or a deleted one
 	at     uint64
 	until  uint64
-	// A version that became current up to this index counts as that of the moment. It is after at if the older
-	// versions have expired.
+	// A version that became current up to this raft index is treated as having existed at the undo's moment. The index
+	// equals the field at, unless that state has expired; it is then the index of the oldest complete state.
 	existed     uint64
 	began       uint64     // raft index at which the first page was planned
 	refill      bool       // only missing keys get a version
-	refillsLast bool       // it is the one that they had last
+	refillsLast bool       // a missing key gets the version that it had last
 	from        undoCursor // the first step of the page
 	limit       pageLimit
 	plan        *ompb.UndoPlan
@@ -142,7 +142,7 @@ func (u *undoPlanner) endsBefore(next undoCursor) bool {
 	return u.plan.Next != nil
 }
 
-// start returns the first step of the key that no earlier page has.
+// start returns the key's first step that was not on an earlier page.
 func (k keyUndo) start() undoCursor {
 	if k.cur.key == k.from.key {
 		return k.from
@@ -150,9 +150,9 @@ func (k keyUndo) start() undoCursor {
 	return undoCursor{key: k.cur.key}
 }
 
-// addKey adds the steps for one key: that for its current version, those that remove copies, and those for its other
-// missing versions. past has the versions that were removed after u.at, the oldest first. There must be room for one
-// step.
+// addKey adds the steps for one key: first the step for the current version, then the removals of copies, then the
+// steps for other missing versions. past lists the versions removed after u.at, oldest first. The page must have room
+// for at least one step.
 func (u *undoPlanner) addKey(key string, past []pastVersion, stored storedVersions) {
 	cur := latest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key)))
 	if cur != nil {
@@ -186,7 +186,7 @@ func (k keyUndo) addCurrent(step *ompb.UndoStep) {
 	if step == nil || k.removalReplaces(step) {
 		return
 	}
-	// The step of a key that was written during the undo fails, like that of one that is written later.
+	// The step must fail if the key was written at any time after the first page was planned.
 	step.Replaces, step.Restore.IfGeneration = cur != nil, min(cur.GetGeneration(), k.began)
 	step.Restore.OnlyContent = k.isImpersonated(step.Version)
 	if k.bucket.Versioning == "" {
@@ -229,8 +229,8 @@ func (k keyUndo) addMissing(current *ompb.UndoStep) {
 	}
 }
 
-// addStep adds a step to the page. The history can have several copies of a null version, with more or fewer appends.
-// The step names the longest one, because the version that returns occupies the place of all others.
+// addStep adds a step to the page. The history can have several copies of a null version, which differ in their
+// appends. The step names the longest copy, because only one of the copies can be restored.
 func (k keyUndo) addStep(step *ompb.UndoStep) {
 	k.plan.Steps = append(k.plan.Steps, step)
 	r, v := step.Restore, step.Version
@@ -248,7 +248,7 @@ func (k keyUndo) addStep(step *ompb.UndoStep) {
 	}
 }
 
-// isMissing reports whether the undo has to put a past version back among the versions of its key, or its id.
+// isMissing reports whether the undo must restore a past version to its key, or give the version its lost id back.
 func (k keyUndo) isMissing(p period) bool {
 	r := k.removal(p)
 	return r.GetErased() && k.isOwed(p.version) && p.removed.index <= k.until && cmp.Or(k.r.By, r.User) == r.User &&

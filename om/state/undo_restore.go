@@ -15,7 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// restoreKeys carries out one step of an undo after the other. MaxMoved applies as in deleteKeys.
+// restoreKeys carries out the steps of an undo in order. MaxMoved applies as in deleteKeys.
 func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to restore exceed the limit of 1000", len(r.Keys))
@@ -70,15 +70,15 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		return c.change(b, why, edit{new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
 	case b.Versioning == "":
 		v = withoutAppends(v, cmp.Or(r.AtIndex, present))
-		// Backups and caches that have other content of the key compare dates.
+		// If the key has had other content, use a new date, because backups and caches detect changes by date.
 		renewed := cur != nil || c.hadOtherContent(b, r, v)
 		return c.change(b, why, edit{old: cur, new: c.restoredCopy(b, v, renewed), event: notification.CreatedCopy})
 	}
 	return c.change(b, why, c.makeCurrent(b, v, r)...)
 }
 
-// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning.
-// Appends are cut only off a copy, because a shortened version would occupy the place of the whole one.
+// makeCurrent returns the edits that make the content of a past version current in a bucket with versioning. Appends
+// are cut off only in a new copy, because a truncated original would keep the whole version from returning.
 func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
 	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
 	var atTarget int64
@@ -112,8 +112,8 @@ func (c *call) latestPastOrder(b *ompb.BucketInfo, key string) (ns int64) {
 	return ns
 }
 
-// putBack returns the edit that returns a past version to its place among the versions of its key, if it is missing,
-// and that removes a delete marker, if that is not nil.
+// putBack returns an edit that restores v to its place among the versions of its key, unless v is already there. If
+// marker is not nil, the edit also removes that delete marker.
 func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	e := edit{old: marker}
 	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
@@ -132,8 +132,8 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	return []edit{e}
 }
 
-// putBackBelowLaterWrites is putBack for a version that must not hide what a client has written since. A version
-// would do that if its date is from a clock that was ahead. The newest version is then repeated above it.
+// putBackBelowLaterWrites is like putBack, but keeps v from hiding what a client has written since, as v would if its
+// date came from a clock that was ahead. In that case, a copy of the newest version is added above v.
 func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []edit {
 	edits := c.putBack(b, v, nil)
 	top := c.findByOrder(b, v.Key, orderOf(c.newest(b, v.Key)))

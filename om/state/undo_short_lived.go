@@ -9,9 +9,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// isShortLived reports whether a step would bring back what an application has only needed for a moment, and has
-// removed itself: a lock file, or a key that came and went within an hour after the moment of the undo. A lock that
-// comes back stops the application, and it may well have been held at that moment, as restic's is during a prune.
+// isShortLived reports whether a step would restore a temporary object that its own writer has removed: a lock file, or
+// a key that was created after the undo's moment and lasted less than an hour. A restored lock would block the
+// application. Locks count even if they existed at that moment, as restic's lock does during a prune.
 func isShortLived(step *ompb.UndoStep) bool {
 	v := step.Version
 	lived := time.Duration(step.RemovedNs - v.WrittenNs)

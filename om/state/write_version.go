@@ -31,7 +31,7 @@ const maxDate = 1 << 62
 // writeVersion dates a new version and adds it to its key, as PutObject does. Its blocks must have been checked.
 func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error) {
 	v, why, date := w.version, c.cause(), w.original.modifiedNs
-	if why == byCopy && date == 0 { // it only claims to be a copy, and will have the status of an original
+	if why == byCopy && date == 0 { // without a date, the write is treated as an original
 		why = byClient
 	}
 	v.CreatedNs = cmp.Or(date, c.now())
@@ -109,8 +109,8 @@ func (c *call) newMarker(key string) *ompb.KeyInfo {
 	return &ompb.KeyInfo{Key: key, DeleteMarker: true, Owner: c.req.User, CreatedNs: c.now(), ModifiedNs: c.now()}
 }
 
-// asNewVersion turns a stored version into a new one with the same content and age, and returns it. It is the work of
-// a client then, which no import may delete.
+// asNewVersion turns a stored version into a new one with the same content and age, and returns it. The new version
+// counts as written by a client, so no import may delete it.
 func asNewVersion(v *ompb.KeyInfo) *ompb.KeyInfo {
 	v.Serial, v.VersionId, v.FormerId, v.Imported, v.Replicated = 0, "", "", false, false
 	return v

@@ -13,17 +13,17 @@ type Node struct {
 	Health fleet.Health
 	State  ompb.NodeState
 	Free   uint64 // bytes
-	Known  bool   // it has reported all its containers to this om
+	Known  bool   // the node has reported all its containers to this om
 }
 
-// Replica is a member of the container's replica set, or a node that reports it.
+// Replica describes a node that is a member of the container's replica set or reports a copy of the container.
 type Replica struct {
 	Node   Node
 	Member bool
-	Report *dnpb.ContainerReport // the latest of the node; nil: none
+	Report *dnpb.ContainerReport // the node's latest report, or nil
 
-	Verified     bool // it carried out a reconciliation, and its content has not changed since
-	Compared     bool // the same, but its content may have changed
+	Verified     bool // the replica was reconciled with om's list, and its content has not changed since
+	Compared     bool // the replica was reconciled with om's list, but its content may have changed since
 	RepairFailed bool // several attempts have failed
 	Busy         bool // an order for it is running, or has to wait after a failure
 }
@@ -32,7 +32,7 @@ type Replica struct {
 type Container struct {
 	Info     *ompb.ContainerInfo // as the metadata records it
 	Factor   int                 // replicas wanted
-	Listed   bool                // om has blocks of it that are not freed, or nothing depends on it
+	Listed   bool                // om lists blocks that are not freed; assumed true where it makes no difference
 	Replicas []Replica
 	Arriving int                   // copies to further nodes under way
 	Domains  []fleet.FailureDomain // of nodes that could take a replica
@@ -42,19 +42,20 @@ type Container struct {
 	// MaintenanceMinimum replicas must be elsewhere while nodes are in maintenance.
 	MaintenanceMinimum int
 	Checking           bool // its replicas are about to be compared with om's list
-	Lacks              bool // om lists blocks that no replica has, or too few shards
+	Lacks              bool // om lists blocks that are in no replica, or in too few shards
 	Fruitless          bool // a rebuild or a conversion has found no block that can be read
 
-	// Shards lists the members of an encoded container, in order. None of its Replicas is a member.
+	// Shards lists the members of an encoded container, in order. For such a container, Replicas holds no members.
 	Shards        []Shard
 	Strays        []Shard // all other reported shards
 	Rebuilding    []int   // numbers of the shards that are being rebuilt
-	LeastExposure int     // that its shards could have on the nodes in service
+	LeastExposure int     // the lowest exposure that the shards could have on the nodes in service
 	Goal          Goal
 }
 
-// OnlyListedBlocksCount reports whether no block that om does not list is worth a copy: after the fence none can be
-// committed, and after a fruitless order none can be read. Only the fence allows their removal.
+// OnlyListedBlocksCount reports whether blocks that om does not list can be ignored when copying. After the fence such
+// blocks cannot be committed, and after a fruitless order they are known to be unreadable. They may be removed only
+// after the fence.
 func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fruitless }
 
 // DomainsWithout returns the failure domains of all members but the dead ones and the given node.

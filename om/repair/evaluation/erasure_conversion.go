@@ -1,8 +1,8 @@
 // Conversions between replicas and shards, and from one scheme to another. They have no state of their own: each
 // step follows from the metadata and the reports, so a new leader continues where the last one stopped.
 //
-// Invariant: a replica or a shard is deleted only while all that the metadata names is sound, and was compared with
-// om's list in this term.
+// Invariant: a replica or a shard is deleted only while the members that the metadata names are sound and have been
+// compared with om's list in this term.
 
 package evaluation
 
@@ -23,14 +23,14 @@ type Goal struct {
 
 	Unreported bool // a datanode has not reported yet
 	Fits       bool // enough datanodes in enough failure domains have room for it
-	Young      bool // it has only just closed
+	Young      bool // the container was closed too recently to be converted
 	Converting bool // orders to convert it are running
 }
 
 // Wait is what a conversion waits for.
 type Wait string
 
-// The words are those of ompb.EncodingReport.
+// The values match the names used in ompb.EncodingReport.
 const (
 	ForClose     Wait = "close"
 	ForRepair    Wait = "repair"
@@ -46,10 +46,10 @@ func (c *Container) Size() (bytes, blocks uint64) {
 	return bytes * uint64(max(c.Scheme().Data, 1)), blocks
 }
 
-// blockOverhead is more than the bytes of a block's record header, trailer and index row.
+// blockOverhead is an upper bound on the size of a block's record header, trailer and index row.
 const blockOverhead = 128
 
-// ShardBytes estimates the size of a shard of the container with a scheme, or that of a replica.
+// ShardBytes estimates the size of one shard of the container under scheme s, or of a replica if s is zero.
 func (c *Container) ShardBytes(s ompb.Scheme) uint64 {
 	bytes, blocks := c.Size()
 	return bytes/uint64(max(s.Data, 1)) + blocks*blockOverhead
@@ -58,7 +58,7 @@ func (c *Container) ShardBytes(s ompb.Scheme) uint64 {
 // RebuildBytes estimates the size of one of the shards that the container has now.
 func (c *Container) RebuildBytes() uint64 { return c.ShardBytes(c.Scheme()) }
 
-// Begun reports whether a datanode has a shard of a scheme that the container does not have.
+// Begun reports whether a conversion to scheme s has begun, that is, whether a usable stray shard of s exists.
 func (c *Container) Begun(s ompb.Scheme) bool {
 	return slices.ContainsFunc(c.Strays, func(sh Shard) bool { return sh.of(s.Encoding()) && sh.usable() })
 }
@@ -67,8 +67,8 @@ func (c *Container) Begun(s ompb.Scheme) bool {
 // never converted.
 func (j *evaluator) differs() bool { return !j.Info.Preserved && j.Goal.Scheme != j.Scheme() }
 
-// convert adds what brings a container to its goal, and removes what earlier conversions and moves have left. The
-// health and the repairs are decided before.
+// convert adds the actions that bring a container to its goal and that remove the leftovers of earlier conversions and
+// moves. It runs after the health and the repairs have been decided.
 func (j *evaluator) convert() {
 	if j.Wanted = j.Scheme(); j.differs() {
 		j.Wanted = j.Goal.Scheme
@@ -120,9 +120,10 @@ func (j *evaluator) begin() Wait {
 	return ForTurn
 }
 
-// convertible reports whether the container is a good source. It must have all blocks. Replicas must be beyond
-// doubt. Of shards, enough must be sound: another scheme may be the only remedy if there is no datanode for a lost
-// shard. Before the fence, only one may be missing: a block that a slow writer will commit has one spare piece.
+// convertible reports whether the container is fit to be the source of a conversion. No block may be missing. A
+// replicated container must be healthy and idle. An encoded container only needs enough sound shards to be read,
+// because another scheme may be the only remedy if no datanode can take a lost shard. Before the fence, however, at
+// most one shard may be missing: a block that a slow writer has yet to commit may have only one spare piece.
 func (j *evaluator) convertible() bool {
 	if j.Lacks {
 		return false
@@ -137,7 +138,7 @@ func (j *evaluator) convertible() bool {
 		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.Busy })
 }
 
-// decode copies an encoded container to replicas. Those that exist are completed.
+// decode orders the copies that turn an encoded container into replicas. Existing replicas are completed first.
 func (j *evaluator) decode() {
 	need := j.Factor - len(j.decoded()) - j.Arriving
 	for _, r := range j.others {
@@ -165,8 +166,8 @@ func (j *evaluator) decoded() (nodes []string) {
 // Done reports whether a stray shard is ready to become a member.
 func (sh Shard) Done() bool { return sh.usable() && sh.Sound() && sh.Compared && !sh.Busy }
 
-// strayNodes returns for each shard of an encoding another node that has it and meets a condition, or "". n counts
-// the nodes.
+// strayNodes returns, for each shard number of an encoding, a node that holds the shard as a stray satisfying f, or ""
+// if there is none. No node appears twice. n is the number of nodes found.
 func (j *evaluator) strayNodes(e *commonpb.Encoding, f func(Shard) bool) (nodes []string, n int) {
 	nodes = make([]string, ompb.SchemeOf(e).Shards())
 	for _, first := range []bool{true, false} { // finished shards are preferred
@@ -181,8 +182,8 @@ func (j *evaluator) strayNodes(e *commonpb.Encoding, f func(Shard) bool) (nodes 
 	return nodes, n
 }
 
-// switchOver makes other shards or replicas the content of the container: because a conversion is complete, or
-// because they can be read and the present ones cannot. The latter happens when om was restored from a backup.
+// switchOver decides whether other shards or replicas replace the container's members. They do when a conversion is
+// complete, or when they are readable and the members are not, as happens after om was restored from a backup.
 func (j *evaluator) switchOver() bool {
 	to := func(e *commonpb.Encoding, nodes []string) bool {
 		j.Actions = []Action{{Kind: Switch, Encoding: e, Nodes: nodes}}
@@ -218,9 +219,9 @@ func (j *evaluator) mostBlocks() uint64 {
 	return blocks
 }
 
-// oldReplicas returns the nodes with a replica of an encoded container, without those whose copy is unfinished.
-// One with fewer blocks than the shards is finished if another has the same: the rest were deleted after the backup
-// from which om was restored.
+// oldReplicas returns the nodes that hold a complete replica of an encoded container. A replica with fewer blocks than
+// the shards counts as complete if a second replica has the same content: the absent blocks were then deleted after the
+// backup from which om was restored.
 func (j *evaluator) oldReplicas() (nodes []string) {
 	for _, r := range j.others {
 		agrees := slices.ContainsFunc(j.others, func(o Replica) bool {
@@ -240,7 +241,7 @@ func (j *evaluator) removeOld() {
 	}
 	converts := j.differs() && j.Health != Empty
 	for _, sh := range j.Strays {
-		waits := j.Health == Empty && sh.Report.Quarantined > 0 // the datanode removes it when that has expired
+		waits := j.Health == Empty && sh.Report.Quarantined > 0 // removed by the datanode after the quarantine
 		if sh.Node.inService() && sh.readable() && !waits && !(converts && sh.of(j.Wanted.Encoding())) {
 			j.do(Action{Kind: Discard, Node: sh.Node.ID, Shard: sh.Number, Encoding: sh.Encoding})
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// condition of one replica.
+// condition is the state of one replica, derived from its node's health and report.
 type condition int
 
 const (
@@ -68,9 +68,9 @@ type evaluator struct {
 	same    bool // all present replicas, at least two, have the same content
 	alone   bool // there is only one present replica
 	members []Replica
-	others  []Replica // living nodes that report it without being members
-	sources int       // living nodes that report it, members or not
-	blocks  bool      // one of them has blocks
+	others  []Replica // living nodes that report the container without being members
+	sources int       // living nodes that report the container, members or not
+	blocks  bool      // at least one of the sources has blocks
 
 	sound         int // members in service
 	present       int // members in service, without those being repaired
@@ -160,8 +160,8 @@ func (j *evaluator) repairable(r Replica) bool {
 	return (at == damaged || at == lacking) && !r.RepairFailed && r.Node.Health == fleet.Healthy && !r.Node.leaving()
 }
 
-// evaluateOpen closes an open container if a member has lost it, because only closed containers can
-// be repaired. Package blocks handles those that are closing.
+// evaluateOpen closes an open container if a member has lost it, because only closed containers can be repaired.
+// Package blocks handles containers that are closing.
 func (j *evaluator) evaluateOpen() {
 	lost, away := j.Incomplete, 0
 	for _, r := range j.members {
@@ -226,7 +226,7 @@ func (j *evaluator) evaluateEmpty() {
 	}
 }
 
-// Health of a container; the words are Ozone's.
+// Health is the replication state of a container. The values have the same names as in Ozone.
 type Health string
 
 // From best to worst.
@@ -248,7 +248,7 @@ func Healths() []Health {
 // Kind of an action.
 type Kind int
 
-// What may be done.
+// The kinds of action.
 const (
 	// Copy the container to Node, or to a node of the caller's choice if Node is "". When the copy is
 	// complete, its node becomes a member in place of Replaces.
@@ -258,12 +258,12 @@ const (
 	Remove      // take Node out of the replica set
 	Adopt       // an empty container: put any node into its replica set, and take Node out
 	Delete      // remove the bytes of a replica that is not a member
-	Encode      // write the shards of Encoding; Nodes have some already, or are "" for the caller to choose
+	Encode      // write the shards of Encoding; Nodes names the holder of each, or "" for the caller to choose
 	// Rebuild the shard with the number Shard on Node, or on a node of the caller's choice, which then becomes
 	// a member in place of Replaces. With Safer, the caller chooses the shard too.
 	Rebuild
-	// Switch makes the shards of Encoding on Nodes the content of the container; the caller fills in nodes
-	// that are "". Without an Encoding, Nodes have replicas, and the container is to have three.
+	// Switch makes the shards of Encoding on Nodes the container's members. The caller chooses a node for each "" in
+	// Nodes. If Encoding is nil, Nodes hold replicas, and the replication factor becomes three.
 	Switch
 	Discard // remove the stray shard of Encoding with the number Shard from Node
 )
@@ -285,16 +285,16 @@ type Action struct {
 	Nodes    []string
 }
 
-// Verdict on a container.
+// Verdict is the result of evaluating a container.
 type Verdict struct {
 	Health  Health // "" for an open container that is not Missing
 	Suspect bool   // something looks wrong, and is repaired once it is Settled
 	Actions []Action
 	Spare   int // how many more members can be lost
 
-	LostWhileOpen bool // it has data and is not closed yet, and a member is dead or has lost blocks
+	LostWhileOpen bool // the container has data and is not closed yet, and a member is dead or has lost blocks
 
-	Degraded bool        // it is encoded, and a shard is lost or damaged
-	Wanted   ompb.Scheme // that it is going to have
-	Waits    Wait        // "" if it has that scheme
+	Degraded bool        // the container is encoded, and a shard is lost or damaged
+	Wanted   ompb.Scheme // the scheme that the container should have
+	Waits    Wait        // what the conversion to Wanted waits for; "" if none is needed
 }

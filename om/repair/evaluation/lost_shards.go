@@ -45,7 +45,8 @@ func count(shards []Shard, f func(Shard) bool) (n int) {
 // Scheme returns the scheme that the container has now.
 func (c *Container) Scheme() ompb.Scheme { return ompb.SchemeOf(c.Info.Encoding) }
 
-// distinct returns for how many numbers a member or a stray shard of the container's encoding meets a condition.
+// distinct counts the different shard numbers among the members and strays that have the container's encoding and
+// satisfy f.
 func (c *Container) distinct(f func(Shard) bool) int {
 	numbers := map[int]bool{}
 	for _, sh := range slices.Concat(c.Shards, c.Strays) {
@@ -59,8 +60,9 @@ func (c *Container) distinct(f func(Shard) bool) int {
 // TakesShard reports whether a member can write its own shard again.
 func (sh Shard) TakesShard() bool { return sh.Node.Health == fleet.Healthy && !sh.Node.leaving() }
 
-// ShardsElsewhere returns how many shards must be on nodes in service while others are in maintenance. As many of
-// them may be lost as of MaintenanceMinimum replicas, but one member can always go.
+// ShardsElsewhere returns how many shards must be on nodes in service while others are in maintenance. These shards
+// tolerate as many losses as MaintenanceMinimum replicas would. The number is capped so that one member can always
+// enter maintenance.
 func (c *Container) ShardsElsewhere() int {
 	return c.Scheme().Data + min(c.MaintenanceMinimum, c.Scheme().Parity) - 1
 }
@@ -69,7 +71,7 @@ func (c *Container) ShardsElsewhere() int {
 func (j *evaluator) evaluateEncoded() {
 	need := j.Scheme().Data
 	if !j.Listed && (j.OnlyListedBlocksCount() || count(j.Shards, Shard.hasBlocks) < need) {
-		j.Health = Empty // else a slow writer may still commit a block
+		j.Health = Empty // living members have no readable block that a slow writer could still commit
 		j.dropEncoding()
 		return
 	}
@@ -102,14 +104,15 @@ func (j *evaluator) evaluateEncoded() {
 
 func (sh Shard) hasBlocks() bool { return sh.readable() && sh.Report.Blocks > 0 }
 
-// MayLeave reports whether a member of an empty container is being decommissioned, and is known to have no block. It
-// need not wait for the fence, until which the container keeps its members if dead ones may have a block.
+// MayLeave reports whether a member of an empty container is being decommissioned, and is known to have no block. Such
+// a node need not wait for the fence, although the container keeps its members until then if dead members may hold a
+// block.
 func (sh Shard) MayLeave() bool {
 	at := sh.condition()
 	return sh.Node.leaving() && (at == lacking || at == present) && !sh.hasBlocks()
 }
 
-// closeShards closes those of members that were away when the container closed.
+// closeShards closes the shards of members that were offline when the container was closed.
 func (j *evaluator) closeShards() {
 	for _, sh := range j.Shards {
 		if sh.condition() != unclosed {
@@ -147,8 +150,9 @@ func (j *evaluator) misfits() (list []Shard) {
 	return append(list, away[:min(max(short, 0), len(away))]...)
 }
 
-// rebuild replaces a shard. The first choice is a node that has it as a stray: it has returned, has received the disk
-// of another one, or has rebuilt the shard for an earlier leader. Then comes its own node, if that is likely to work.
+// rebuild orders the replacement of a shard. The first choice is a node that already holds the shard as a stray,
+// because the node has returned, has received another node's disk, or has rebuilt the shard for an earlier leader. The
+// second choice is the shard's own node, if a rebuild there is likely to succeed.
 func (j *evaluator) rebuild(sh Shard) {
 	if sh.condition() == lacking {
 		if j.Suspect = true; !j.Settled {
@@ -175,9 +179,10 @@ func (sh Shard) usable() bool {
 	return sh.readable() && sh.Node.Health == fleet.Healthy && sh.Node.inService() && !sh.RepairFailed
 }
 
-// dropEncoding turns a container without blocks into one with replicas, of which an empty container needs none.
-// What is left of its shards is discarded afterwards. Until datanodes have deleted the freed blocks, clients may still
-// read them. And before the fence, nodes that are away may have a block that a writer will commit.
+// dropEncoding switches an empty container from shards to replicas, because an empty container needs no replica at all.
+// The leftover shards are discarded afterwards. The switch waits while enough shards to read a block may exist: clients
+// may read freed blocks until datanodes have deleted them, and before the fence, offline nodes may hold a block that a
+// writer will commit.
 func (j *evaluator) dropEncoding() {
 	possible := count(j.Shards, func(sh Shard) bool {
 		at := sh.condition()
@@ -188,5 +193,5 @@ func (j *evaluator) dropEncoding() {
 		return
 	}
 	j.closeShards()
-	j.compare(j.Info.Fenced, false) // puts blocks in quarantine that were never committed
+	j.compare(j.Info.Fenced, false) // quarantines the blocks that were never committed
 }

@@ -63,8 +63,8 @@ func (j *evaluator) covered(o Replica) bool {
 	return true
 }
 
-// surplus returns the member to remove: one without which the others are safest, and of those the one on
-// the node with the least free space.
+// surplus returns the member whose removal leaves the safest placement. In a tie, it picks the node with the least free
+// space.
 func (j *evaluator) surplus() string {
 	var list []Replica
 	var domains []fleet.FailureDomain

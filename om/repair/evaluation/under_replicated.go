@@ -43,8 +43,8 @@ func (j *evaluator) evaluateClosed() {
 	}
 }
 
-// fetches reports whether a container that is only in the backup can be fetched now. In a trial restore, the backup
-// is in maintenance and does not leave.
+// fetches reports whether a container that is only in the backup can be fetched now. In a trial restore, nothing is
+// fetched, because the backup node is in maintenance instead of being decommissioned.
 func (j *evaluator) fetches() bool {
 	r := j.members[0]
 	return r.Node.leaving() && r.Node.Health == fleet.Healthy && r.condition() == present
@@ -114,7 +114,7 @@ func (j *evaluator) copies(n int) {
 
 // repairMembers repairs replicas in place.
 func (j *evaluator) repairMembers() {
-	if j.sound >= j.Factor { // the others are removed
+	if j.sound >= j.Factor { // unsound members are removed instead of repaired
 		j.repairDiffering()
 		return
 	}
@@ -153,8 +153,8 @@ func (j *evaluator) repairDiffering() {
 	j.compare(doubt, len(j.Strays) > 0)
 }
 
-// compare reconciles members with om's list: with doubt those whose present content was not, with once those that
-// never were.
+// compare orders members to be reconciled with om's list. It always includes QUASI_CLOSED members. If doubt is set, it
+// includes members that are not Verified. If once is set, it includes members that were never Compared.
 func (j *evaluator) compare(doubt, once bool) {
 	for _, r := range j.members {
 		closed := r.Report.GetState() == dnpb.ContainerState_CLOSED
