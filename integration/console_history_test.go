@@ -96,6 +96,8 @@ func consoleHistory(t *testing.T, ctx context.Context) {
 	b.click("Restore bucket")
 	b.sees("3 objects restored.")
 	mustGet(t, s3, "/photos/notes.txt", []byte("second"))
+	b.sees("1 folder, 1 object") // the console opens the bucket after the message
+	b.misses("Restore photos?")
 
 	// Somebody replaces the bucket with one that has other settings.
 	b.click("Buckets")

@@ -73,7 +73,7 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 				return err
 			case versions == 0:
 				return s.Printf("Nothing to release. \"ozone admin locks list\" shows who has changed locks.\n" +
-					"The name of a user needs --user.\n")
+					"Without --user, the name stands for an access key.\n")
 			case dryRun:
 				return s.Printf("These versions would be released.\n")
 			case !yes && !cli.AskYes(s):

@@ -119,7 +119,7 @@ func (u *undo) settingIncidents(ctx context.Context) (all []incident, err error)
 		if first := user.First; cmp.Or(u.options.By, first.User) == first.User {
 			all = append(all, incident{ofSettings: true, Accident: client.Accident{
 				Description: first.User + " changed settings: " + strings.Join(user.Settings, ", "),
-				Began:       time.Unix(0, first.TimeNs),
+				Began:       time.Unix(0, first.DateNs),
 				Undo:        client.UndoOptions{At: client.Moment{Index: first.Index() - 1}, By: first.User},
 			}})
 		}

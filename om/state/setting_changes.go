@@ -40,7 +40,8 @@ func (c *call) watchSettings(b *ompb.BucketInfo, names ...string) (record func()
 
 func (c *call) newAuthor() *ompb.Author {
 	at := table.PositionKey(c.index, c.tx.Ordinal(c.index))
-	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, TimeNs: c.earliest(), Position: at}
+	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, Position: at,
+		TimeNs: c.earliest(), DateNs: c.latest()}
 }
 
 // defaultSince returns the default retention of b, or nil if the default was different at the given raft index.

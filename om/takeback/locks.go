@@ -78,8 +78,8 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 // isRecent reports whether a change is in the period of the request. A date in the future is from a wrong clock, so the
 // age of that change is unknown.
 func (r *release) isRecent(by *ompb.Author) bool {
-	since := max(r.request.SinceNs, r.now.Add(-state.Guarded).UnixNano())
-	return since <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
+	ofTheLastDay := r.now.Add(-state.Guarded).UnixNano() <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
+	return ofTheLastDay && by.DateNs >= r.request.SinceNs
 }
 
 func (r *release) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }

@@ -147,7 +147,7 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		ofUser := cmp.Or(p.request.By, user) == user
 		selected := ofUser && change.By.Index() <= p.until
 		if s.to == nil || (selected && !found) {
-			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.TimeNs, nil, selected
+			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.DateNs, nil, selected
 		}
 		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !ofUser && !change.ByUndo)
 	}

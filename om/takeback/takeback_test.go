@@ -66,6 +66,7 @@ func withHeldVersion(t *testing.T, ref *ompb.BucketRef) *Service {
 		ompb.New(&ompb.CommitKey{Ref: ref, Key: "held", LegalHold: true}),
 	} {
 		req.User, req.AccessKey, req.TimeNs, req.Entropy = "app", "stolen", now.UnixNano(), make([]byte, 16)
+		req.EarliestNs = now.Add(-time.Hour).UnixNano() // as after a restart
 		if resp := state.Apply(tx, uint64(i+1), req); resp.Error != nil {
 			t.Fatal(resp.Error)
 		}
@@ -73,6 +74,21 @@ func withHeldVersion(t *testing.T, ref *ompb.BucketRef) *Service {
 	return &Service{
 		Now:  func() truetime.Reading { return truetime.Reading{Earliest: now, Latest: now} },
 		View: func(read func(*table.Txn) error) error { return read(tx) },
+	}
+}
+
+// After a restart, om's earliest possible time lags behind the date. People name changes by their date.
+func TestChangesHaveTheirDateAfterARestart(t *testing.T) {
+	ref, began := &ompb.BucketRef{Volume: "vol", Bucket: "photos"}, time.Now()
+	s, released := withHeldVersion(t, ref), false
+	s.MayRelease, s.Log = true, zerolog.Nop()
+	s.Write = func(context.Context, *ompb.Request) (*ompb.Response, error) {
+		released = true
+		return &ompb.Response{}, nil
+	}
+	req := ompb.New(&ompb.ReleaseLocks{Ref: ref, AccessKey: "stolen", SinceNs: began.UnixNano()})
+	if _, err := s.ReleaseLocks(t.Context(), req); err != nil || !released {
+		t.Errorf("a lock of the last minute is not released: %v", err)
 	}
 }
 

@@ -18574,8 +18574,9 @@ type Author struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`                            // Request.actor, or else Request.user
 	AccessKey     string                 `protobuf:"bytes,2,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"` // as in Request
-	TimeNs        int64                  `protobuf:"varint,3,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`         // the earliest possible time
+	TimeNs        int64                  `protobuf:"varint,3,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`         // the earliest possible time, for the age of the change
 	Position      []byte                 `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`                    // in the log: raft index u64, ordinal u32
+	DateNs        int64                  `protobuf:"varint,5,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"`         // the time that people see and name; an undo to this time reverts the change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18636,6 +18637,13 @@ func (x *Author) GetPosition() []byte {
 		return x.Position
 	}
 	return nil
+}
+
+func (x *Author) GetDateNs() int64 {
+	if x != nil {
+		return x.DateNs
+	}
+	return 0
 }
 
 // Setting is the value of one setting of a bucket, mostly as the request that sets it, without the bucket.
@@ -21972,13 +21980,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"keepUndone\"U\n" +
 	"\rExpireMoments\x12\x1b\n" +
 	"\tbefore_ns\x18\x01 \x01(\x03R\bbeforeNs\x12'\n" +
-	"\x0fsetting_changes\x18\x02 \x03(\fR\x0esettingChanges\"p\n" +
+	"\x0fsetting_changes\x18\x02 \x03(\fR\x0esettingChanges\"\x89\x01\n" +
 	"\x06Author\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
 	"\n" +
 	"access_key\x18\x02 \x01(\tR\taccessKey\x12\x17\n" +
 	"\atime_ns\x18\x03 \x01(\x03R\x06timeNs\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xe2\x01\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\x12\x17\n" +
+	"\adate_ns\x18\x05 \x01(\x03R\x06dateNs\"\xe2\x01\n" +
 	"\aSetting\x121\n" +
 	"\bproperty\x18\x01 \x01(\v2\x13.ozone.om.SetBucketH\x00R\bproperty\x12*\n" +
 	"\x05quota\x18\x02 \x01(\v2\x12.ozone.om.SetQuotaH\x00R\x05quota\x125\n" +
