@@ -209,6 +209,12 @@ rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MIN
 	@test -z "$(MINIO)" || for job in '' -get '-callers 1' '-callers 1 -get' -large '-large -get' -parts; do \
 	  echo 'With four folders:'; bin/compare -folders 4 $$job bin/ozone $(MINIO) || exit 1; done
 
+.PHONY: beside-minio
+beside-minio: ## the tests that need the real minio, mc and dex in PATH; .ci/peers puts these into bin/peers
+	@for program in minio mc dex; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
+	go test -count=1 -p 1 -timeout 60m ./cli/root ./cli/minio/mc ./s3g/minio/admin ./s3g/replication
+	go test -count=1 -timeout 30m ./integration -run '^Test(SingleSignOnWithDex|FireInACluster|HiddenAndForgedPoints)$$'
+
 .PHONY: erasure
 erasure: build ## erasure coding beside replicas: space, reads, conversion, rebuilding. ERASURE='-scheme rs-2-2 -size 10GiB'
 	go run ./integration/bench/erasure $(ERASURE)

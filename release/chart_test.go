@@ -50,6 +50,7 @@ type chart struct {
 	claims   []string
 	ingress  *networkingv1.Ingress
 	policies []networkingv1.NetworkPolicy
+	script   corev1.ConfigMap
 	others   []string
 }
 
@@ -119,6 +120,13 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 		var d appsv1.Deployment
 		decode(&d)
 		c.pods = append(c.pods, pods{d.Name, *d.Spec.Replicas, "", d.Spec.Selector, d.Spec.Template, nil})
+	case "v1 ConfigMap":
+		decode(&c.script)
+	case "batch/v1 Job":
+		var j batchv1.Job
+		decode(&j)
+		template := j.Spec.Template
+		c.pods = append(c.pods, pods{j.Name, 1, "", &metav1.LabelSelector{MatchLabels: template.Labels}, template, nil})
 	case "batch/v1 CronJob":
 		var j batchv1.CronJob
 		decode(&j)
@@ -148,7 +156,9 @@ func TestChart(t *testing.T) {
 			"store-datanode 5, store-gateway 2, store-om 3", ""},
 		{"backup", `backup.schedule="@daily" settings={"mini.s3g.region":"eu-central-1","ozone.scm.block.size":"64MB"}`,
 			"store-backup 1, store-datanode 3, store-gateway 2, store-om 3", ""},
-		{"repair", `om.repair=true`, "store-datanode 3, store-gateway 2, store-om 0, store-repair 1", ""},
+		{"setup", setupValues, "store-datanode 3, store-gateway 2, store-om 3, store-setup 1", ""},
+		{"setup of a server", `server.enabled=true tls.secret="cert" ` + setupValues, "store-server 1, store-setup 1", ""},
+		{"repair", `om.repair=true ` + setupValues, "store-datanode 3, store-gateway 2, store-om 0, store-repair 1", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			chart := render(t, c.values)
@@ -416,6 +426,7 @@ func TestValues(t *testing.T) {
 			gateway.resources.limits.memory="9Gi" gateway.pod={"priorityClassName":"x"} server.enabled=true
 			backup.schedule="@daily" metrics="annotations" image.repository="x" image.tag="x" image.pullPolicy="Always"
 			image.pullSecrets=[{"name":"x"}] spread="DoNotSchedule" securityContext.runAsUser=1 networkPolicy=false`},
+		{``, setupValues},
 		{`hosts=["x"]`, `tls.issuer={"name":"x"} ingress.enabled=true`},
 		{`hosts=["x"] ingress.enabled=true`, `ingress.className="x" ingress.annotations={"a":"b"}`},
 		{`server.enabled=true`, `server.storage="1Ti" server.storageClass="x" server.resources.limits.memory="9Gi"
@@ -439,6 +450,7 @@ func TestValues(t *testing.T) {
 		t.Errorf("not tested: %v", slices.Sorted(maps.Keys(left)))
 	}
 	for _, wrong := range []string{`om.size="1Ti"`, `metrics=true`, `ingress.enabled=true`, `datanode.replicas=2`,
+		`buckets=[{"name":"a;b"}]`, `users=[{"name":"app"}]`,
 		`server.enabled=true metrics="annotations" hosts=["x"] ingress.enabled=true`} {
 		if out, err := helm(t, wrong); err == nil {
 			t.Errorf("%s is accepted:\n%.300s", wrong, out)

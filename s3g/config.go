@@ -81,7 +81,7 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("s3g: invalid domain %q: use a host name in lower case", d)
 		}
 	}
-	return nil
+	return c.SingleSignOn.Validate(c.Secure)
 }
 
 // FromConf reads the settings of the gateway from c.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/console"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
@@ -28,6 +29,8 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 		return nil
 	case file:
 		return g.console
+	case r.URL.Path == iam.CallbackPath && g.cfg.SingleSignOn.ConfigURL != "":
+		return http.RedirectHandler(console.Path+"?"+r.URL.RawQuery, http.StatusSeeOther)
 	case r.URL.Path == "/" && r.URL.RawQuery == "":
 		return http.RedirectHandler(console.Path, http.StatusSeeOther)
 	default:

@@ -1,4 +1,5 @@
-# The long forms of the tests, the fuzzers and the check for known vulnerabilities: every night, and before a release.
+# The long forms of the tests, the fuzzers, the comparisons with MinIO and the check for known vulnerabilities:
+# every night, and before a release.
 name: nightly
 on:
   schedule: [{cron: "17 1 * * *"}]
@@ -33,3 +34,14 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true}
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
+
+  minio:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v6
+        with: {persist-credentials: false} # this job runs the programs of others
+      - uses: actions/setup-go@v6
+        with: {go-version: "1.26", check-latest: true, cache: false}
+      - run: .ci/peers
+      - run: sudo --preserve-env env "PATH=$PWD/bin/peers:$PATH" .ci/run beside-minio rivals

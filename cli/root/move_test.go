@@ -251,7 +251,7 @@ func TestMove(t *testing.T) {
 	}))
 	t.Cleanup(fake.Close)
 	out := checkMove(t, fake.URL, true)
-	for _, part := range []string{"unsupported policy own-folder: ", "unsupported policies of uid=dana,", "note on the user minioadmin: "} {
+	for _, part := range []string{"unsupported policy only-from-ldap: ", "unsupported policies of uid=dana,", "note on the user minioadmin: "} {
 		if !strings.Contains(out, part) {
 			t.Errorf("%q is missing in\n%s", part, out)
 		}

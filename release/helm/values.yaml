@@ -7,6 +7,17 @@ settings: {}
 keys:
   secret: ""
 
+# Buckets that each installation and upgrade creates, such as {name: photos, versioning: true}. What you remove
+# from buckets, policies or users stays in the store.
+buckets: []
+
+# Policy documents by name, as for "mc admin policy create". Each replaces the policy with its name.
+policies: {}
+
+# Users, such as {name: app, secretKeyRef: {name: app-s3, key: secret-key}, policies: [readwrite]}. The name is
+# the access key, and the secret key comes from an existing secret.
+users: []
+
 # Names by which clients reach S3, such as s3.example.com. With "*.s3.example.com" too, the name of a bucket
 # can be part of the host name.
 hosts: []
@@ -65,7 +76,8 @@ server:
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 4Gi}}
   pod: {}
 
-# Saves the metadata of a cluster, but not the objects themselves: docs/kubernetes.md.
+# Additional backups of only the metadata of a cluster. To back up the objects, add backup-to and backup-password
+# to the secret in `keys`: docs/kubernetes.md.
 backup:
   schedule: "" # such as "0 3 * * *"; empty: no backups
   keep: 14

@@ -30,6 +30,8 @@ type Security struct {
 	SigV2    bool     `conf:"mini.s3g.sigv2.enabled"`
 	Domains  []string `conf:"ozone.s3g.domain.name"`
 	Region   string   `conf:"mini.s3g.region"`
+
+	SingleSignOn iam.SingleSignOn
 }
 
 // Control finds out who sends a request, and decides what the caller may do.
@@ -58,7 +60,7 @@ func New(cfg Security, store storage.Store) (*Control, error) {
 	a.IAM, err = iam.New(store, iam.Config{
 		RootAccessKey: cfg.RootAccessKey, RootSecretKey: cfg.RootSecretKey, SessionKey: cfg.AdminKey, Now: time.Now,
 		Changed:  a.keys.Known.Purge, // so that changes apply at once at the gateway that makes them
-		Outdated: a.keys.Outdated,
+		Outdated: a.keys.Outdated, SingleSignOn: cfg.SingleSignOn,
 	}, a.keys.Get)
 	return a, err
 }

@@ -30,7 +30,9 @@ func (k *ConditionKeys) onMinIO(name string) []string {
 		return []string{id}
 	case strings.HasPrefix(name, "s3:existingobjecttag/"), strings.HasPrefix(name, "s3:requestobjecttag"):
 		return ofTagsOnMinIO(k.tagsOnMinIO(), name)
-	case name == "aws:groups", r.Op == "PostObject": // only identity providers tell MinIO the groups
+	case name == "aws:groups": // only identity providers tell MinIO the groups
+		return k.global("jwt:groups")
+	case r.Op == "PostObject":
 		return nil
 	case strings.HasPrefix(name, "s3:object-lock-") && r.Op == "PutObjectRetention":
 		return k.newLock(name)

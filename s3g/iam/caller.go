@@ -288,7 +288,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 		c.ConditionKeys["aws:principaltype"] = []string{"FederatedUser"}
 		c.ConditionKeys["aws:principalarn"] = []string{c.ARN}
 		delete(c.ConditionKeys, "aws:username")
-	default: // GetSessionToken: still the user
+	default: // GetSessionToken and single sign-on: still the user
 		return &c
 	}
 	c.ConditionKeys["aws:userid"] = []string{c.ID}
@@ -300,7 +300,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 // limitOf returns the limit of a session with policies. AssumeRole without a role follows the rules of MinIO,
 // which has no bucket policies for users.
 func (s *State) limitOf(t *token) authz.Limit {
-	l := authz.Limit{Name: "policy of the session", Strict: t.Kind == userSession}
+	l := authz.Limit{Name: "policy of the session", Strict: t.followsMinIO()}
 	if t.parsed != nil {
 		l.Policies = append(l.Policies, authz.Attached{Name: "of the session", Policy: t.parsed})
 	}

@@ -106,6 +106,8 @@ type Provider struct {
 	Thumbprints []string `json:",omitempty"`
 	Created     time.Time
 	Tags        []Tag `json:",omitempty"`
+
+	signOn *SingleSignOn // nil for the providers that IAM stores
 }
 
 const (

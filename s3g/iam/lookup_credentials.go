@@ -65,9 +65,10 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 }
 
 // parent returns the user or the role that a session belongs to, nil if the role no longer exists. Sessions of
-// users are valid as long as the access key that began them has the same secret.
+// users are valid as long as the access key that began them has the same secret, and those of single sign-on as long
+// as its settings are the same.
 func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
-	if t.Kind != roleSession {
+	if t.Kind != roleSession && t.Kind != signOnSession {
 		user, secret, err := s.authenticate(ctx, find, t.Parent, "", s.now())
 		switch {
 		case err != nil || hmac.Equal(t.Proof, s.sealer.proof(secret)):
@@ -80,6 +81,12 @@ func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*C
 	state, err := s.dir.State(ctx, 0)
 	if err != nil {
 		return nil, err
+	}
+	if t.Kind == signOnSession {
+		if !hmac.Equal(t.Proof, s.signOnProof()) {
+			return nil, nil
+		}
+		return state.signOnCaller(t), nil
 	}
 	role := state.Identity(Role, t.Name)
 	if role == nil {

@@ -19,17 +19,18 @@ import (
 // People can sign in to the web console through each identity provider that has the tag "console".
 // The value of the tag is the name of the provider on the sign-in page. The browser gets an
 // identity token from the provider. Like any other program, it exchanges the token for credentials
-// of a role with AssumeRoleWithWebIdentity.
+// of a role with AssumeRoleWithWebIdentity. The provider of single sign-on needs neither a tag nor a role.
 
 const consoleTag = "console"
 
 // SignInPage describes the sign-in page of an identity provider.
 type SignInPage struct {
-	Provider string // its name in IAM
+	Provider string // its name in IAM, or signOnID
 	Title    string // its name on the sign-in page
 	URL      string // of the page, without the parameters of the request
 	ClientID string
 	Scope    string // the scopes to request
+	Redirect string `json:",omitempty"` // where the browser returns to; "": the console
 }
 
 // Code holds the authorization code that an identity provider gave to the browser, and the values
@@ -43,7 +44,7 @@ type SignIn struct {
 	Roles   []SignInRole
 }
 
-// SignInRole is a role that the token can assume.
+// SignInRole is a role that the token can assume. Single sign-on has one, without a name and an ARN.
 type SignInRole struct {
 	Name, ARN string
 	Seconds   int // longest session
@@ -51,6 +52,9 @@ type SignInRole struct {
 
 // client returns the id that the console has at the provider, "" if people cannot sign in there.
 func (p *Provider) client() (id, title string) {
+	if p.signOn != nil {
+		return p.signOn.ClientID, cmp.Or(p.signOn.DisplayName, p.Name)
+	}
 	i := slices.IndexFunc(p.Tags, func(t Tag) bool { return t.Key == consoleTag })
 	if i < 0 || len(p.ClientIDs) == 0 {
 		return "", ""
@@ -64,9 +68,15 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages := []SignInPage{}
+	var providers []*Provider
+	if p, _ := s.signOnProvider(ctx); p != nil {
+		providers = append(providers, p)
+	}
 	for _, name := range slices.Sorted(maps.Keys(state.providers)) {
-		p := state.providers[name]
+		providers = append(providers, state.providers[name])
+	}
+	pages := []SignInPage{}
+	for _, p := range providers {
 		id, title := p.client()
 		if id == "" {
 			continue
@@ -79,7 +89,13 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 			Scopes []string `json:"scopes_supported"`
 		}
 		_ = provider.Claims(&doc) // it may not list its scopes
-		pages = append(pages, SignInPage{name, title, provider.Endpoint().AuthURL, id, scope(doc.Scopes)})
+		page := SignInPage{
+			Provider: p.Name, Title: title, URL: provider.Endpoint().AuthURL, ClientID: id, Scope: scope(doc.Scopes),
+		}
+		if p.signOn != nil {
+			p.signOn.adapt(&page)
+		}
+		pages = append(pages, page)
 	}
 	return pages, nil
 }
@@ -102,6 +118,11 @@ func (s *Service) Redeem(ctx context.Context, r *Request, code Code) (*SignIn, e
 		return nil, err
 	}
 	p := state.providers[code.Provider]
+	if code.Provider == signOnID {
+		if p, err = s.signOnProvider(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if p == nil {
 		return nil, noSuchEntity("identity provider", code.Provider)
 	}
@@ -111,10 +132,19 @@ func (s *Service) Redeem(ctx context.Context, r *Request, code Code) (*SignIn, e
 	}
 	r.Action, r.Form = "sts:AssumeRoleWithWebIdentity", url.Values{}
 	c := &call{Request: r, Service: s, ctx: ctx, state: state}
-	if _, _, err = c.withWebIdentity(raw); err != nil {
+	if err = c.withWebIdentity(p, raw); err != nil {
 		return nil, err
 	}
+	// The nonce is the hash of the verifier, which only the browser that began the sign-in knows. So the gateway does
+	// not lend its client secret to the thief of a code, even if the provider ignores PKCE.
+	if c.web.id.Nonce != oauth2.S256ChallengeFromVerifier(code.Verifier) {
+		return nil, invalidToken("The identity provider sent the token of another sign-in. Try again.")
+	}
 	in := &SignIn{Token: raw, Session: c.personName(p), Roles: []SignInRole{}}
+	if p.signOn != nil {
+		in.Roles = append(in.Roles, SignInRole{Seconds: userSessionDefault})
+		return in, nil
+	}
 	r.Form.Set("RoleSessionName", in.Session)
 	for _, role := range c.webRoles(p) {
 		in.Roles = append(in.Roles, SignInRole{role.Name, role.ARN(), role.MaxSession})
@@ -142,12 +172,15 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, code Code) (string, 
 	if err != nil {
 		return "", err
 	}
-	if !sameHost(p.URL, provider.Endpoint().TokenURL) {
+	if !p.mayRedeemAt(provider.Endpoint().TokenURL) {
 		return "", fail(http.StatusBadRequest, "IDPCommunicationError",
 			"The token endpoint of the identity provider %s is at another address.", p.URL)
 	}
 	config := oauth2.Config{ClientID: id, Endpoint: provider.Endpoint(), RedirectURL: code.Redirect}
 	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams // the verifier takes the place of a secret
+	if p.signOn != nil && p.signOn.ClientSecret != "" {
+		config.ClientSecret, config.Endpoint.AuthStyle = p.signOn.ClientSecret, oauth2.AuthStyleAutoDetect
+	}
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: fetchTimeout, CheckRedirect: stay})
 	token, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
@@ -171,6 +204,15 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, code Code) (string, 
 var redeemErrors = []string{
 	"invalid_request", "invalid_client", "invalid_grant",
 	"unauthorized_client", "unsupported_grant_type", "invalid_scope",
+}
+
+// mayRedeemAt reports whether codes may be sent to a token endpoint. The provider of single sign-on was chosen by the
+// operator of the gateway, so it may name another host, as Google does. It may not take the client secret out of TLS.
+func (p *Provider) mayRedeemAt(endpoint string) bool {
+	if p.signOn != nil {
+		return strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(p.signOn.ConfigURL, "http://")
+	}
+	return sameHost(p.URL, endpoint)
 }
 
 // sameHost reports whether two URLs have the same scheme, host and port. The gateway sends codes only to the host of

@@ -49,16 +49,22 @@ func invalidToken(format string, args ...any) error {
 	return fail(http.StatusBadRequest, "InvalidIdentityToken", format, args...)
 }
 
-// issuer returns the issuer that a token names. It is not verified yet.
-func issuer(token string) (string, error) {
+func expiredToken(at time.Time) error {
+	return fail(http.StatusBadRequest, "ExpiredTokenException", "The web identity token expired at %s.",
+		at.UTC().Format(timeFormat))
+}
+
+// addressing returns the issuer and the audience that a token names. They are not verified yet.
+func addressing(token string) (issuer string, audience []string, err error) {
 	claims := jwt.MapClaims{}
 	if len(token) <= maxWebToken {
 		_, _, _ = jwt.NewParser().ParseUnverified(token, claims) // verify finds out what else is wrong with it
 	}
 	if iss, _ := claims.GetIssuer(); iss != "" {
-		return iss, nil
+		audience, _ = claims.GetAudience()
+		return iss, audience, nil
 	}
-	return "", invalidToken("The web identity token is not a JSON web token with an issuer.")
+	return "", nil, invalidToken("The web identity token is not a JSON web token with an issuer.")
 }
 
 // verify verifies signature, audience and times of a token, and returns its claims.
@@ -79,8 +85,7 @@ func (v *verifier) verify(ctx context.Context, p *Provider, token string) (map[s
 	notBefore, _ := claims["nbf"].(float64)
 	switch now := v.now(); {
 	case now.After(id.Expiry.Add(tokenGrace)):
-		return nil, nil, fail(http.StatusBadRequest, "ExpiredTokenException", "The web identity token expired at %s.",
-			id.Expiry.UTC().Format(timeFormat))
+		return nil, nil, expiredToken(id.Expiry)
 	case time.Unix(int64(notBefore), 0).After(now.Add(tokenGrace)), id.IssuedAt.After(now.Add(tokenGrace)):
 		return nil, nil, invalidToken("The web identity token is not valid yet.")
 	case !slices.ContainsFunc(id.Audience, func(a string) bool { return slices.Contains(p.ClientIDs, a) }):
@@ -91,7 +96,11 @@ func (v *verifier) verify(ctx context.Context, p *Provider, token string) (map[s
 
 // discover returns the configuration that a provider publishes.
 func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, error) {
-	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, v.client), p.URL)
+	address := p.URL
+	if p.signOn != nil { // the document is at another address, but tokens must still have the issuer p.URL
+		ctx, address = oidc.InsecureIssuerURLContext(ctx, p.URL), strings.TrimSuffix(p.signOn.ConfigURL, discoveryPath)
+	}
+	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, v.client), address)
 	if err != nil {
 		return nil, fail(http.StatusBadRequest, "IDPCommunicationError",
 			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)
@@ -104,25 +113,28 @@ func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, e
 func (p *Provider) claimKeys(claims map[string]any) map[string][]string {
 	keys := map[string][]string{"aws:federatedprovider": {p.ARN()}}
 	for name, value := range claims {
-		if name != strings.ToLower(name) {
-			continue
+		if name == strings.ToLower(name) {
+			keys[strings.ToLower(p.Name+":"+name)] = claimValues(value)
 		}
-		var values []string
-		switch v := value.(type) {
-		case string:
-			values = []string{v}
-		case bool, float64:
-			values = []string{fmt.Sprint(v)}
-		case []any:
-			for _, item := range v {
-				if s, ok := item.(string); ok {
-					values = append(values, s)
-				}
-			}
-		}
-		keys[strings.ToLower(p.Name+":"+name)] = values
 	}
 	return keys
+}
+
+// claimValues returns the value of a claim as texts.
+func claimValues(claim any) (values []string) {
+	switch v := claim.(type) {
+	case string:
+		values = []string{v}
+	case bool, float64:
+		values = []string{fmt.Sprint(v)}
+	case []any:
+		for _, item := range v {
+			if s, ok := item.(string); ok {
+				values = append(values, s)
+			}
+		}
+	}
+	return values
 }
 
 // tagsClaim carries the session tags of a web identity: {"principal_tags": {KEY: [VALUE]}}. Providers without nested

@@ -22,6 +22,7 @@ type Service struct {
 // Config holds the settings of a Service.
 type Config struct {
 	RootAccessKey, RootSecretKey string // "": none
+	SingleSignOn                 SingleSignOn
 	// SessionKey encrypts session tokens. All gateways need the same one. Without one, a session
 	// is valid only at this gateway.
 	SessionKey []byte

@@ -24,6 +24,7 @@ const (
 	roleSession      = "role"
 	userSession      = "user"
 	federatedSession = "federated"
+	signOnSession    = "sign-on"
 )
 
 // token is the content of a session token.
@@ -34,13 +35,16 @@ type token struct {
 	// new one gets the same name.
 	Name, ID   string
 	Parent     string   `json:",omitempty"` // the access key of the user; the session is valid as long as this key
-	Proof      []byte   `json:",omitempty"` // that Parent had its present secret
+	Proof      []byte   `json:",omitempty"` // that Parent had its present secret; or see signOnProof
 	Session    string   `json:",omitempty"` // name of the session or of the federated user
 	Policy     string   `json:",omitempty"`
 	PolicyARNs []string `json:",omitempty"`
 	Limited    bool     `json:",omitempty"` // the policies above limit the session, also if there are none
 	Tags       []Tag    `json:",omitempty"`
 	Provider   string   `json:",omitempty"` // ARN of the identity provider
+
+	Attached []string            `json:",omitempty"` // of single sign-on: ARNs of the policies that give rights
+	Claims   map[string][]string `json:",omitempty"` // of single sign-on: the condition keys jwt:sub and so on
 
 	FirstKey    string `json:",omitempty"` // see Caller.PermanentKey
 	WebIdentity string `json:",omitempty"` // as in Caller
@@ -52,6 +56,9 @@ type token struct {
 	parsed *authz.Policy // Policy
 	secret string
 }
+
+// followsMinIO reports whether the policy that limits the session is in MinIO's language. AWS has no such sessions.
+func (t *token) followsMinIO() bool { return t.Kind == userSession || t.Kind == signOnSession }
 
 // sealer encrypts session tokens, and derives the secrets of sessions from them.
 type sealer struct {

@@ -3,6 +3,7 @@ package iam
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -81,7 +82,7 @@ func (c *call) limits(t *token) error {
 	if t.Policy == "" {
 		return nil
 	}
-	if t.Kind == userSession { // only MinIO has such a session with a policy
+	if t.followsMinIO() {
 		var err error
 		t.Policy, err = authz.FromMinIO([]byte(t.Policy))
 		return err
@@ -201,7 +202,8 @@ func assumeRole(c *call) (fields, error) {
 	if err := c.signed(); err != nil {
 		return nil, err
 	}
-	if c.Caller.isFederated() { // as on AWS: roles that trust everybody would lift the limits of the session
+	// As on AWS: roles that trust everybody would lift the limits of the session.
+	if c.Caller.isFederated() || c.Caller.isSignOn() {
 		return nil, accessDenied("Cannot call AssumeRole with the credentials of a federated session.")
 	}
 	arn := c.roleARN()
@@ -273,31 +275,45 @@ func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error
 	return append(result, field{"AssumedRoleUser", user}), nil
 }
 
-// assumeRoleWithWebIdentity begins a session of a role for a user of an identity provider. The
-// request is not signed. Clients of MinIO name no role. They get the one that the user can assume.
+// assumeRoleWithWebIdentity begins a session for a user of an identity provider. The request is not signed.
 func assumeRoleWithWebIdentity(c *call) (fields, error) {
 	raw := strings.TrimSpace(c.Form.Get("WebIdentityToken")) // boto sends the file with its newline
-	provider, id, err := c.withWebIdentity(raw)
+	provider, err := c.providerOf(raw)
 	if err != nil {
 		return nil, err
 	}
+	if err := c.withWebIdentity(provider, raw); err != nil {
+		return nil, err
+	}
+	begin := c.assumeWebRole
+	if provider.signOn != nil {
+		begin = c.beginSignOn
+	}
+	result, err := begin(provider)
+	if err != nil {
+		return nil, err
+	}
+	return append(result, field{"SubjectFromWebIdentityToken", c.web.id.Subject},
+		field{"Audience", strings.Join(c.web.id.Audience, ",")}, field{"Provider", provider.ARN()}), nil
+}
+
+// assumeWebRole begins a session of a role. Clients of MinIO name no role. They get the one that the user can assume.
+func (c *call) assumeWebRole(p *Provider) (fields, error) {
 	if c.Form.Get("RoleArn") == "" {
-		if err := c.chooseRole(provider); err != nil {
+		if err := c.chooseRole(p); err != nil {
 			return nil, err
 		}
 	}
-	q := c.webQuestion(provider, c.roleARN())
-	t := &token{Provider: provider.ARN(), WebIdentity: c.Caller.WebIdentity}
-	result, err := c.roleSession(q, maxRoleSession, t)
-	if err != nil {
-		return nil, err
-	}
-	return append(result, field{"SubjectFromWebIdentityToken", id.Subject},
-		field{"Audience", strings.Join(id.Audience, ",")}, field{"Provider", provider.ARN()}), nil
+	t := &token{Provider: p.ARN(), WebIdentity: c.Caller.WebIdentity}
+	return c.roleSession(c.webQuestion(p, c.roleARN()), maxRoleSession, t)
 }
 
 // webIdentity is the verified token of an identity provider that a request has.
-type webIdentity struct{ tags []Tag }
+type webIdentity struct {
+	id     *oidc.IDToken
+	claims map[string]any
+	tags   []Tag
+}
 
 // chooseRole adds the only role that the user of an identity provider can assume to the request.
 func (c *call) chooseRole(p *Provider) error {
@@ -312,31 +328,44 @@ func (c *call) chooseRole(p *Provider) error {
 	return nil
 }
 
-// withWebIdentity verifies a token of an identity provider and makes its user the caller.
-func (c *call) withWebIdentity(raw string) (*Provider, *oidc.IDToken, error) {
-	iss, err := issuer(raw)
+// providerOf returns the provider that has to verify a token. If IAM and single sign-on have the same issuer, single
+// sign-on gets the tokens for its client, unless the request names a role of AWS's form.
+func (c *call) providerOf(raw string) (*Provider, error) {
+	iss, audience, err := addressing(raw)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	var provider *Provider
+	var stored *Provider
 	for _, p := range c.state.providers {
 		if p.URL == iss {
-			provider = p
+			stored = p
 		}
 	}
-	if provider == nil {
-		return nil, nil, invalidToken("No OpenIDConnect provider found in your account for %s", iss)
+	namesRole := strings.HasPrefix(c.roleARN(), arnPrefix)
+	if stored != nil && (namesRole || !slices.Contains(audience, c.cfg.SingleSignOn.ClientID)) {
+		return stored, nil
 	}
+	switch p, err := c.signOnProvider(c.ctx); {
+	case err != nil, p != nil && p.URL == iss:
+		return p, err
+	case stored != nil:
+		return stored, nil
+	}
+	return nil, invalidToken("No OpenIDConnect provider found in your account for %s", iss)
+}
+
+// withWebIdentity verifies a token of an identity provider and makes its user the caller.
+func (c *call) withWebIdentity(provider *Provider, raw string) error {
 	claims, id, err := c.oidc.verify(c.ctx, provider, raw)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	c.Caller = &Caller{
 		ARN: provider.ARN(), ConditionKeys: provider.claimKeys(claims), WebIdentity: provider.Name + " " + id.Subject,
 	}
 	tags, err := tagsOf(claims)
-	c.web = &webIdentity{tags}
-	return provider, id, err
+	c.web = &webIdentity{id, claims, tags}
+	return err
 }
 
 // webQuestion returns the question whether the trust policy of a role allows the user of an identity

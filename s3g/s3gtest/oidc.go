@@ -25,6 +25,8 @@ type Provider struct {
 	Requests atomic.Int64 // to all its URLs
 	// Person has claims of the person, which replace the usual ones. It may be changed between requests.
 	Person map[string]any
+	// Secret is the client secret; "" for a public client.
+	Secret string
 
 	t     testing.TB
 	key   *rsa.PrivateKey
@@ -117,7 +119,7 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 
 // Code returns the code that a browser with the verifier would bring back to an address.
 func (p *Provider) Code(address, verifier string) string {
-	return p.code(url.Values{"redirect_uri": {address}, "code_challenge": {challenge(verifier)}})
+	return p.code(url.Values{"redirect_uri": {address}, "code_challenge": {challenge(verifier)}, "nonce": {challenge(verifier)}})
 }
 
 func (p *Provider) code(request url.Values) string {
@@ -136,6 +138,10 @@ func challenge(verifier string) string {
 
 // redeem exchanges a code for a token, once.
 func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
+	if _, secret, _ := r.BasicAuth(); secret != p.Secret {
+		http.Error(w, "wrong client secret", http.StatusUnauthorized)
+		return
+	}
 	p.mu.Lock()
 	begun := p.begun[r.FormValue("code")]
 	delete(p.begun, r.FormValue("code"))

@@ -174,7 +174,7 @@ func (e *environment) settings() (map[string]string, error) {
 	if key != "" {
 		set["ozone.s3g.sse.keys"], set["mini.s3g.kms.static"] = key, "true"
 	}
-	if err := cmp.Or(e.auditWebhook(set), e.checkProtections()); err != nil {
+	if err := cmp.Or(e.auditWebhook(set), e.singleSignOn(set), e.checkProtections()); err != nil {
 		return nil, err
 	}
 	targets, err := e.notificationTargets()

@@ -58,7 +58,12 @@ spec:
         {{- range $variable, $key := .server.env }}
         - {name: {{ $variable }}, valueFrom: {secretKeyRef: {name: {{ $keys }}, key: {{ $key }}}}}
         {{- end }}
+        {{- range $variable, $reference := .server.secrets }}
+        - {name: {{ $variable }}, valueFrom: {secretKeyRef: {{ toJson $reference }}}}
+        {{- end }}
         {{- if (.server.ports | default dict).s3 }}
+        - name: OZONE_OPENID_CLIENT_SECRET
+          valueFrom: {secretKeyRef: {name: {{ $keys }}, key: openid-client-secret, optional: true}}
         {{- range $name := list "to" "from" "password" }}
         - name: OZONE_BACKUP_{{ upper $name }}
           valueFrom: {secretKeyRef: {name: {{ $keys }}, key: backup-{{ $name }}, optional: true}}
@@ -102,6 +107,10 @@ spec:
         {{- if .server.keys }}
         - {name: keys, mountPath: /keys, readOnly: true}
         {{- end }}
+        {{- if .server.script }}
+        - {name: script, mountPath: /script, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+        {{- end }}
         {{- if .server.tls }}
         - {name: tls, mountPath: /tls, readOnly: true}
         {{- end }}
@@ -129,6 +138,10 @@ spec:
           {{- range . }}
           - {key: {{ . }}, path: {{ . }}}
           {{- end }}
+    {{- end }}
+    {{- with .server.script }}
+    - {name: script, configMap: {name: {{ . }}}}
+    - {name: tmp, emptyDir: {medium: Memory}}
     {{- end }}
     {{- with .server.tls }}
     - {name: tls, secret: {secretName: {{ . }}, defaultMode: 0440}}

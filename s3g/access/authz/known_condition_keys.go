@@ -42,6 +42,17 @@ var iamKeys = []string{
 	"iam:resourcetag/", "sts:durationseconds", "sts:externalid", "sts:rolesessionname",
 }
 
+// claimKeys are the condition keys for the claims that a session of single sign-on keeps. MinIO also has jwt:picture,
+// which can be too large for a session token.
+var claimKeys = []string{
+	"jwt:address", "jwt:aud", "jwt:birthdate", "jwt:client_id", "jwt:email", "jwt:family_name", "jwt:gender",
+	"jwt:given_name", "jwt:groups", "jwt:iss", "jwt:jti", "jwt:middle_name", "jwt:name", "jwt:nickname",
+	"jwt:phone_number", "jwt:preferred_username", "jwt:profile", "jwt:scope", "jwt:sub", "jwt:upn", "jwt:website",
+}
+
+// IsClaimKey reports whether policies can use a claim of single sign-on under that name, such as jwt:email.
+func IsClaimKey(key string) bool { return slices.Contains(claimKeys, key) }
+
 // stem returns a condition key without the key of a tag.
 func stem(key string) string {
 	if i := strings.IndexByte(key, '/'); i >= 0 && i < len(key)-1 {
@@ -94,6 +105,8 @@ func (s *statement) available(key string) bool {
 	ofS3 := !s.wholeARN || (!s.notAction &&
 		!slices.ContainsFunc(s.actions, func(a string) bool { return !strings.HasPrefix(a, "s3:") }))
 	switch service {
+	case "jwt":
+		return IsClaimKey(key)
 	case "aws", "iam", "sts", "s3":
 		if key == "s3:existingobjecttag/" { // as on AWS, writing and deleting an object does not depend on its tags
 			return slices.ContainsFunc(objectActions, func(action string) bool {

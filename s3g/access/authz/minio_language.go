@@ -158,7 +158,8 @@ const existingTag = "s3:existingobjecttag/"
 // whose values only MinIO has.
 func (c *condition) asOnMinIO(operator, key string) error {
 	service, _, _ := strings.Cut(c.key, ":")
-	if service == "jwt" || service == "ldap" || service == "svc" || c.key == "aws:principaltype" {
+	unknownClaim := service == "jwt" && !IsClaimKey(c.key)
+	if unknownClaim || service == "ldap" || service == "svc" || c.key == "aws:principaltype" {
 		return malformed("the condition %s on %s does not exist here, or has another meaning", operator, c.key)
 	}
 	if c.negated { // MinIO negates the result for all values, and compares no number or date that is missing
@@ -187,6 +188,9 @@ func (c *condition) asOnMinIO(operator, key string) error {
 func variablesOnMinIO(patterns []pattern) error {
 	for _, p := range patterns {
 		for i, v := range p.vars {
+			if IsClaimKey(v.name) && v.name != "jwt:groups" { // of several groups, MinIO would take the first
+				continue
+			}
 			if v.name != "aws:username" && v.name != "aws:userid" {
 				return malformed("%s has a variable that does not exist here", p.source)
 			}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/console"
@@ -31,6 +32,12 @@ func (c *Service) ListSignInPages(w http.ResponseWriter, r *request.Request, on 
 	return request.WriteJSON(w, pages)
 }
 
+// leadsToConsole reports whether a redirect URL is that of the console at host.
+func leadsToConsole(redirect, host string) bool {
+	scheme, rest, _ := strings.Cut(redirect, "://")
+	return (scheme == "http" || scheme == "https") && (rest == host+console.Path || rest == host+iam.CallbackPath)
+}
+
 // RedeemSignIn handles POST ?ozone-signin. It exchanges the code of an identity provider for an
 // identity token, and returns the roles that the token can assume.
 func (c *Service) RedeemSignIn(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
@@ -39,8 +46,7 @@ func (c *Service) RedeemSignIn(w http.ResponseWriter, r *request.Request, on *re
 		return err
 	}
 	var code iam.Code
-	if err := json.Unmarshal(doc, &code); err != nil ||
-		(code.Redirect != "http://"+r.Host+console.Path && code.Redirect != "https://"+r.Host+console.Path) {
+	if err := json.Unmarshal(doc, &code); err != nil || !leadsToConsole(code.Redirect, r.Host) {
 		return s3err.InvalidRequest.With(
 			"The document must have the code of an identity provider for the console at this address.")
 	}

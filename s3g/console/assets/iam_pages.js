@@ -45,10 +45,11 @@ function openMode() {
 /** Returns the page with the keys of the signed-in user. Without the right to manage them, it shows only a message. */
 export async function ownKeysPage(app) {
   if (!app.secure) return openMode();
-  const { role, name, expires } = app.s3.user;
-  if (role) {
+  const { provider, role, name, expires } = app.s3.user;
+  if (provider) {
+    const rights = role ? ['of the role ', h('strong', {}, role)] : ['from single sign-on'];
     return [h('h1', {}, 'Access'), h('div', { class: 'card empty' }, icon('user'), h('h2', {}, `You are signed in as ${name}`),
-      h('p', {}, 'You have the rights of the role ', h('strong', {}, role), ' until ', time(expires), '. Then your session is renewed.'))];
+      h('p', {}, 'You have the rights ', ...rights, ' until ', time(expires), '. Then your session is renewed.'))];
   }
   try {
     return [h('h1', {}, 'Access'), h('p', { class: 'dim lead' }, 'To replace a key, create a new one, use it everywhere, and then delete the old one.'),

@@ -1,5 +1,5 @@
 // Signing in through an identity provider: the authorization code flow of OpenID Connect with PKCE. With the
-// identity token, the browser gets the credentials of a role, which it uses like an access key.
+// identity token, the browser gets temporary credentials, which it uses like an access key.
 
 import { base64, sha256, utf8 } from './hash.js';
 import { S3, S3Error } from './s3.js';
@@ -16,12 +16,14 @@ export const providers = app => new S3(app.s3.region, app.secure).json({ query: 
 
 /** Opens the page of a provider. The browser returns to the current page, with the given role if there is one. */
 export function leave(provider, role) {
-  const begun = { provider: provider.Provider, role, back: location.search, state: random(), nonce: random(), verifier: random() };
+  const redirect = new URL(provider.Redirect ?? path, location.origin).href;
+  const begun = { provider: provider.Provider, role, back: location.search, state: random(), verifier: random(), redirect };
+  const challenge = urlSafe(sha256(utf8(begun.verifier))); // also the nonce, which the gateway checks
   sessionStorage.setItem(item, JSON.stringify(begun));
   const url = new URL(provider.URL);
   for (const [name, value] of Object.entries({
-    response_type: 'code', client_id: provider.ClientID, redirect_uri: location.origin + path, scope: provider.Scope,
-    state: begun.state, nonce: begun.nonce, code_challenge: urlSafe(sha256(utf8(begun.verifier))), code_challenge_method: 'S256',
+    response_type: 'code', client_id: provider.ClientID, redirect_uri: redirect, scope: provider.Scope,
+    state: begun.state, nonce: challenge, code_challenge: challenge, code_challenge_method: 'S256',
   })) url.searchParams.set(name, value);
   location.assign(url);
 }
@@ -38,16 +40,12 @@ export async function arrive(app) {
   history.replaceState(null, '', path + (begun?.back ?? ''));
   if (begun?.state !== answer.get('state')) throw new Error('This sign-in did not begin in this tab, or took too long. Try again.');
   if (answer.has('error')) throw new Error(`The identity provider refused the sign-in: ${answer.get('error_description') ?? answer.get('error')}`);
-  const body = JSON.stringify({ Provider: begun.provider, Code: answer.get('code'), Verifier: begun.verifier, Redirect: location.origin + path });
+  const body = JSON.stringify({ Provider: begun.provider, Code: answer.get('code'), Verifier: begun.verifier, Redirect: begun.redirect });
   const person = await (await new S3(app.s3.region, app.secure).send('POST', { query: { 'ozone-signin': '' }, body })).json();
-  if (claims(person.Token).nonce !== begun.nonce) throw new Error('The identity provider sent the token of another sign-in. Try again.');
   if (!person.Roles.length) throw new Error(`No role allows ${person.Session} to sign in. An administrator can change the trust policy of a role on the “Access” page.`);
   const same = person.Roles.filter(r => r.Name === begun.role);
   return { ...person, provider: begun.provider, Roles: same.length ? same : person.Roles };
 }
-
-/** Returns the content of a token. The server verifies its signature. */
-const claims = token => JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/')), c => c.charCodeAt(0))));
 
 /** Returns a client with the credentials of a role. */
 export async function assume(app, person, role) {

@@ -119,7 +119,6 @@ func TestImport(t *testing.T) {
 	first := s.load(exported(t), "")
 	want := []string{
 		"policy only-from-ldap (the condition StringNotEquals on ldap:username does not exist here, or has another meaning)",
-		"policy own-folder (arn:aws:s3:::home/${jwt:preferred_username}/* has a variable that does not exist here)",
 		"user erin (it is disabled here, because the policy only-from-ldap could not be copied)",
 		"access key LDAPKEY0123456789ABC (its user uid=dana,ou=people,dc=example,dc=com does not exist here. If this is the administrator of MinIO, import from the running server)",
 		"access key ROOTKEY0123456789ABC (its user minioadmin does not exist here. If this is the administrator of MinIO, import from the running server)",

@@ -14,7 +14,7 @@ func UnavailableFeatures() []Unavailable {
 		{"admin replicate,batch", "site-replication,list-jobs,start-job",
 			`"ozone replicate" replicates buckets, and "ozone s3 import" copies them with users and settings`},
 		{"sql", "", `S3 Select is not available; fetch the object with "ozone mc cat"`},
-		{"idp", "idp-config,idp", `docs/iam.md shows how users sign in with an identity provider`},
+		{"idp", "idp-config,idp", `docs/single-sign-on.md shows how users sign in with an identity provider`},
 		{"support", "", `"ozone admin status" shows what is wrong, and "ozone freon s3kg" measures the speed`},
 		{"od,admin object,admin speedtest", "speedtest", `"ozone freon s3kg" measures the speed`},
 		{"session", "", `"ozone mc mirror" continues an interrupted copy`},

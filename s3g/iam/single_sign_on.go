@@ -1,0 +1,205 @@
+// Single sign-on is MinIO's way of using an identity provider. The provider comes from the gateway's settings instead
+// of IAM, and a claim of the token names the policies instead of a role. Tokens and codes are verified like those of
+// any other provider.
+//
+// Invariant: a session has only the policies that its verified token or the settings name, and begins no other session.
+
+package iam
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+)
+
+// SingleSignOn holds the settings of single sign-on, which is off if ConfigURL is empty.
+type SingleSignOn struct {
+	ConfigURL    string   `conf:"mini.s3g.openid.config.url"`
+	ClientID     string   `conf:"mini.s3g.openid.client.id"`
+	ClientSecret string   `conf:"mini.s3g.openid.client.secret"`
+	Claim        string   `conf:"mini.s3g.openid.claim.name"`
+	RolePolicies []string `conf:"mini.s3g.openid.role.policy"`
+	Scopes       []string `conf:"mini.s3g.openid.scopes"`
+	DisplayName  string   `conf:"mini.s3g.openid.display.name"`
+	RedirectURI  string   `conf:"mini.s3g.openid.redirect.uri"`
+}
+
+// CallbackPath is where browsers return from single sign-on. MinIO's users have registered this path at their provider.
+const CallbackPath = "/oauth_callback"
+
+const (
+	discoveryPath = "/.well-known/openid-configuration"
+	defaultClaim  = "policy"
+	signOnID      = "single sign-on" // in SignInPage.Provider; no provider of IAM has a space in its host name
+	signOnPrefix  = stsPrefix + "web-identity/"
+)
+
+// Validate returns an error that describes the first invalid setting. secure is the mode of the gateway.
+func (s *SingleSignOn) Validate(secure bool) error {
+	redirectPath, _ := webPath(s.RedirectURI)
+	configPath, ok := webPath(s.ConfigURL)
+	switch {
+	case s.ConfigURL == "" && s.ClientID == "" && s.ClientSecret == "":
+		return nil
+	case !secure:
+		return errors.New("single sign-on needs secure mode (ozone.security.enabled)")
+	case !ok || !strings.HasSuffix(configPath, discoveryPath):
+		return errors.New("single sign-on needs a config URL of the form https://HOST/PATH" + discoveryPath)
+	case s.ClientID == "":
+		return errors.New("single sign-on needs a client id")
+	case len(s.RolePolicies) > 0 && s.Claim != defaultClaim:
+		return errors.New("single sign-on takes either a role policy or a claim name, not both")
+	case s.RedirectURI != "" && redirectPath != CallbackPath:
+		return errors.New("the redirect URI of single sign-on must have the form https://HOST" + CallbackPath)
+	}
+	return nil
+}
+
+// webPath returns the path of an HTTP or HTTPS URL that has neither a password nor a query.
+func webPath(address string) (string, bool) {
+	u, err := url.Parse(address)
+	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" || u.User != nil || u.RawQuery != "" {
+		return "", false
+	}
+	return u.Path, true
+}
+
+// signOnProvider returns the provider of single sign-on, nil if there is none. Its URL is the issuer that the document
+// at the config URL names: gateways often reach a provider at another address than browsers do.
+func (s *Service) signOnProvider(ctx context.Context) (*Provider, error) {
+	settings := &s.cfg.SingleSignOn
+	if settings.ConfigURL == "" {
+		return nil, nil
+	}
+	p := &Provider{URL: settings.ConfigURL, ClientIDs: []string{settings.ClientID}, signOn: settings}
+	discovered, err := s.oidc.discover(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	var document struct{ Issuer string }
+	if err := discovered.Claims(&document); err != nil || document.Issuer == "" {
+		return nil, invalidToken("The configuration of the identity provider names no issuer.")
+	}
+	p.URL, p.Name = document.Issuer, providerName(document.Issuer)
+	return p, nil
+}
+
+// signOnProof ties a session to the settings that gave it its rights. A new client secret ends all sessions.
+func (s *Service) signOnProof() []byte {
+	c := &s.cfg.SingleSignOn
+	settings := fmt.Sprintf("%q %q %q %q %q", c.ConfigURL, c.ClientID, c.ClientSecret, c.Claim, c.RolePolicies)
+	return s.sealer.proof(settings)
+}
+
+// signOnPolicies returns the ARNs of the caller's policies, or an error if there are none. Names without a policy are
+// skipped, because most groups of a person have nothing to do with this store.
+func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error) {
+	for _, name := range settings.RolePolicies {
+		p := c.state.PolicyNamed(name)
+		if p == nil { // it might have been the one with a Deny
+			return nil, accessDenied("The role policy %s of single sign-on does not exist.", name)
+		}
+		arns = append(arns, p.ARN())
+	}
+	if len(arns) > 0 {
+		return arns, nil
+	}
+	for name := range strings.SplitSeq(strings.Join(claimValues(c.web.claims[settings.Claim]), ","), ",") {
+		if p := c.state.PolicyNamed(strings.TrimSpace(name)); p != nil && p.claimable() {
+			arns = append(arns, p.ARN())
+		}
+	}
+	if len(arns) == 0 {
+		return nil, accessDenied("The claim %q of the identity token names no policy of this store.", settings.Claim)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(arns))), nil
+}
+
+// claimable reports whether a claim can name the policy. Of the built-in policies, only MinIO's count: a company's
+// group AdministratorAccess is meant for AWS, and had no rights on MinIO.
+func (p *Policy) claimable() bool {
+	_, ofMinIO := authz.ForMinIO(p.Document())
+	return !p.aws || ofMinIO
+}
+
+// beginSignOn begins a session for the user of single sign-on. Without DurationSeconds, it ends with the token.
+func (c *call) beginSignOn(p *Provider) (fields, error) {
+	id := c.web.id
+	left := int(id.Expiry.Unix() - c.now().Unix())
+	switch {
+	case left <= 0: // MinIO has no grace period
+		return nil, expiredToken(id.Expiry)
+	case id.Subject == "":
+		return nil, invalidToken("The web identity token has no subject.")
+	case c.state.role(c.roleARN()) != nil: // any other ARN is a placeholder, or MinIO's name for the role policy
+		return nil, accessDenied("To assume a role, the identity provider must be created in IAM.")
+	}
+	policies, err := c.signOnPolicies(p.signOn)
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256([]byte("openid:" + id.Subject + ":" + id.Issuer)) // the user's name on MinIO
+	t := &token{
+		Kind: signOnSession, ID: base64.RawURLEncoding.EncodeToString(sum[:]), Proof: c.signOnProof(),
+		WebIdentity: c.Caller.WebIdentity, Attached: policies, Claims: jwtKeys(c.web.claims),
+	}
+	c.Caller = c.state.signOnCaller(t)
+	c.Name("PolicyArn", policies...)
+	if q := c.question(c.Action, c.Caller.ARN); q.Denied() {
+		return nil, c.decided(q, q.Decide())
+	}
+	c.Decision = authz.Decision{Allowed: true, Reason: "single sign-on gives the user policies"}
+	if err := c.limits(t); err != nil {
+		return nil, err
+	}
+	return c.issue(t, left, selfSessionMax)
+}
+
+// jwtKeys returns the condition keys jwt:sub and so on. As on MinIO, only the groups can be a list. An empty claim is
+// left out, because home/${jwt:name}* would match every home.
+func jwtKeys(claims map[string]any) map[string][]string {
+	keys := map[string][]string{"jwt:groups": claimValues(claims["groups"])}
+	for name, value := range claims {
+		if text, _ := value.(string); text != "" && authz.IsClaimKey("jwt:"+name) {
+			keys["jwt:"+name] = []string{text}
+		}
+	}
+	return keys
+}
+
+// signOnCaller returns the person to whom a session of single sign-on belongs. If one of the policies has been
+// deleted, everything is denied.
+func (s *State) signOnCaller(t *token) *Caller {
+	arn := signOnPrefix + t.ID
+	p := &authz.Principal{Name: arn}
+	for _, policy := range t.Attached {
+		p.Policies = append(p.Policies, s.attached(policy))
+	}
+	keys := conditionKeys(arn, t.ID, "FederatedUser", nil)
+	maps.Copy(keys, t.Claims)
+	keys["aws:username"], keys["aws:groups"] = []string{t.ID}, t.Claims["jwt:groups"]
+	return &Caller{
+		Owner: identity.Account, Principal: p, ID: t.ID, ARN: arn, ConditionKeys: keys, WebIdentity: t.WebIdentity,
+	}
+}
+
+func (c *Caller) isSignOn() bool { return strings.HasPrefix(c.ARN, signOnPrefix) }
+
+// adapt applies the settings to the description of the provider's page.
+func (s *SingleSignOn) adapt(page *SignInPage) {
+	page.Provider, page.Redirect = signOnID, cmp.Or(s.RedirectURI, CallbackPath)
+	page.Scope = cmp.Or(strings.Join(s.Scopes, " "), page.Scope)
+	if !slices.Contains(strings.Fields(page.Scope), "openid") {
+		page.Scope = "openid " + page.Scope
+	}
+}
