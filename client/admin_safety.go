@@ -52,8 +52,8 @@ func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, err
 }
 
 // AnnounceGateway tells om that a gateway takes requests. name is its host name and port.
-func (c *Client) AnnounceGateway(ctx context.Context, name, bootID string) error {
-	op := &ompb.AnnounceGateway{Name: name, BootId: bootID, FeatureLevel: ompb.FeatureLevel}
+func (c *Client) AnnounceGateway(ctx context.Context, name, machine, bootID string) error {
+	op := &ompb.AnnounceGateway{Name: name, Machine: machine, BootId: bootID, FeatureLevel: ompb.FeatureLevel}
 	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }

@@ -123,7 +123,7 @@ var keys = []Key{
 		OneOf: []string{"trace", "debug", "info", "warn", "error"},
 		Doc:   "Lowest level of the messages that are logged: trace, debug, info, warn or error."},
 	{Name: "mini.machine.name", Kind: KindString, Default: "",
-		Doc: "The machine on which this datanode or om runs, if its host name does not say so, as in a container. " +
+		Doc: "The machine on which this server runs, if its host name does not say so, as in a container. " +
 			"Servers with the same name count as failing together."},
 	{Name: "mini.metrics.public", Kind: KindBool, Default: "false",
 		Doc: "Secure mode: serve /metrics on the web address of each server without a token. " +

@@ -13,7 +13,8 @@ func (s *Server) announce(ctx context.Context) {
 	send := func() {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		_ = s.store.AnnounceGateway(ctx, name, bootID) // om does not count on a gateway that it does not hear
+		// An error needs no handling, because om does not count on a gateway that it does not hear.
+		_ = s.store.AnnounceGateway(ctx, name, s.cfg.Machine, bootID)
 	}
 	send()
 	for range ticks.Every(ctx, probeEvery) {

@@ -33,6 +33,7 @@ type Config struct {
 	frontend.Config
 
 	AdminAddress string `conf:"ozone.s3g.webadmin.http-address"`
+	Machine      string `conf:"mini.machine.name"`
 
 	access.Security
 	encryption.MasterKeys

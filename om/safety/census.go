@@ -89,6 +89,7 @@ type index struct {
 }
 
 func newIndex(c *Census) *index {
+	nameMachines(c.Servers)
 	x := &index{Census: c, positions: map[string]int{}, disks: newDomains(c.Servers, diskKeys),
 		machines: newDomains(c.Servers, machineKeys), racks: newRacks(c.Servers)}
 	for i, s := range c.Servers {

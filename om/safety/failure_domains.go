@@ -54,6 +54,19 @@ func fileSystemKeys(s Server, d Disk) []string {
 	return []string{fmt.Sprintf("%d on %s", d.Device, s.BootID)}
 }
 
+// nameMachines completes the servers that were not told their machine, if another server has named their host.
+func nameMachines(servers []Server) {
+	known := map[string]bool{}
+	for _, s := range servers {
+		known[s.Machine] = s.Machine != ""
+	}
+	for i, s := range servers {
+		if at := slices.IndexFunc(s.Names, func(name string) bool { return known[name] }); at >= 0 && s.Machine == "" {
+			servers[i].Machine = s.Names[at]
+		}
+	}
+}
+
 func machineKeys(s Server) (keys []string) {
 	if s.BootID != "" {
 		keys = append(keys, "kernel "+s.BootID)

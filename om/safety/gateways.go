@@ -80,7 +80,8 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
 		a := g.byID[id]
 		host, _, _ := net.SplitHostPort(a.Name) // "" is no name
-		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Name, Names: []string{a.Name, host}, BootID: a.BootId}
+		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Name, Names: []string{a.Name, host},
+			Machine: a.Machine, BootID: a.BootId}
 		switch {
 		case a.at.After(asked):
 			s.Condition = Good
@@ -98,5 +99,20 @@ func (c *Census) AddGateways(gateways []Server) {
 	for _, s := range gateways {
 		service.Copies = append(service.Copies, Copy{s.ID, Good})
 	}
+	if slices.ContainsFunc(c.Servers, func(s Server) bool { return s.Kind == Backup }) {
+		c.Services = append(c.Services, restoreService(gateways))
+	}
 	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
+}
+
+// restoreService needs every running gateway, because om does not know which of them can read the backup.
+func restoreService(gateways []Server) Service {
+	service := Service{Outage: "A restore is under way, and this may be the only gateway that can read the backup."}
+	for _, s := range gateways {
+		if s.Condition != Gone {
+			service.Copies = append(service.Copies, Copy{s.ID, Good})
+		}
+	}
+	service.Need = len(service.Copies)
+	return service
 }

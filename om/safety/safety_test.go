@@ -143,3 +143,32 @@ func TestGatewayThatHasJustStopped(t *testing.T) {
 			"host0": "false [dn0 dn3 om0 gateway running:1]"})
 	})
 }
+
+func TestVirtualMachineFailsWithItsHost(t *testing.T) {
+	c := threeMachines()
+	c.Servers[6].BootID, c.Servers[6].Names = "host", []string{"big"}
+	c.Servers[7].BootID, c.Servers[7].Machine = "guest", "big"
+	if c.Data = nil; c.MayFail().Summary != "Any 1 disk may fail." {
+		t.Error(c.MayFail().Summary)
+	}
+}
+
+func TestGatewaysThatAreNeeded(t *testing.T) {
+	var g Gateways
+	g.Announce(&ompb.AnnounceGateway{Name: "a:1", Machine: "host0", BootId: "guest a"})
+	g.Announce(&ompb.AnnounceGateway{Name: "b:1", Machine: "host0", BootId: "guest b"})
+	mayStop := func(name string, more ...Server) bool {
+		c := threeMachines()
+		c.Servers = append(c.Servers, more...)
+		gateways, _ := g.since(time.Time{})
+		c.AddGateways(gateways)
+		answer, err := c.MayStop([]string{name})
+		return err == nil && answer.Ok
+	}
+	if !mayStop("a:1") || mayStop("host0") {
+		t.Error("one gateway may stop, but not the machine with both")
+	}
+	if mayStop("a:1", Server{ID: "backup", Kind: Backup, Condition: Good}) {
+		t.Error("a gateway may stop during a restore")
+	}
+}

@@ -321,6 +321,7 @@ type AnnounceGateway struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // host name and port
 	BootId        string                 `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	FeatureLevel  uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // of its release
+	Machine       string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                                // its setting mini.machine.name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -374,6 +375,13 @@ func (x *AnnounceGateway) GetFeatureLevel() uint32 {
 		return x.FeatureLevel
 	}
 	return 0
+}
+
+func (x *AnnounceGateway) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
 }
 
 // Place is where an om keeps its metadata.
@@ -467,11 +475,12 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
 	"neighbours\x18\x03 \x03(\tR\n" +
 	"neighbours\x12\x18\n" +
-	"\areasons\x18\x04 \x03(\tR\areasons\"c\n" +
+	"\areasons\x18\x04 \x03(\tR\areasons\"}\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
-	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\"Y\n" +
+	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\x12\x18\n" +
+	"\amachine\x18\x04 \x01(\tR\amachine\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +
