@@ -123,7 +123,7 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 			return err
 		}
 	}
-	return checkNoPointFollows(ctx, source, last)
+	return checkNoPointFollows(ctx, source, last, time.Since(s.began))
 }
 
 // unchangedLastPoints returns the last point of each lineage in a place. It fails if the restore has not seen one.
@@ -148,19 +148,21 @@ func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.Re
 
 // checkNoPointFollows fails unless the writer of each last point has stopped, or its next point is overdue. Without a
 // schedule no point is ever overdue, so only a younger lineage shows that such a writer has been replaced.
-func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point) error {
+//
+// silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
+func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point, silent time.Duration) error {
 	for i, p := range last {
 		file, err := readPoint(ctx, at, p.Name(), p.size)
 		if err != nil {
 			return err
 		}
-		switch left := 2*time.Duration(file.IntervalNs) - time.Since(p.Time).Abs(); {
+		switch left := 2*time.Duration(file.IntervalNs) - silent; {
 		case file.Stopped:
 		case file.IntervalNs == 0 && i == len(last)-1:
 			return errors.New(`the last point was made by "ozone backup run", so the backup cannot show whether ` +
 				"the original still writes")
 		case left > 0:
-			return fmt.Errorf("the last point is so new that the original may still write: try again in %s",
+			return fmt.Errorf("the original was not stopped cleanly, and may still write: try again in %s",
 				(left + time.Second).Truncate(time.Second))
 		}
 	}

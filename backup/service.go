@@ -31,6 +31,7 @@ type Service struct {
 	log     zerolog.Logger
 	stop    context.CancelFunc
 	running sync.WaitGroup
+	began   time.Time
 
 	finishing context.Context // ends when the last round is due
 	finish    context.CancelFunc
@@ -61,7 +62,7 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{cfg: cfg, store: store, log: log, stop: stop, tried: make(chan struct{})}
+	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(), tried: make(chan struct{})}
 	s.finishing, s.finish = context.WithCancel(ctx)
 	s.offered, s.noteOffered = context.WithCancel(ctx)
 	s.running.Go(func() { s.serveRestore(ctx) })

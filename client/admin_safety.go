@@ -13,6 +13,8 @@ type Safety struct {
 	Store    Tolerance  `json:"store"`   // the lower of the next two
 	Data     *Tolerance `json:"data"`    // nil while there are no data
 	Metadata Tolerance  `json:"metadata"`
+	// IncompleteContainers is the number of containers with fewer confirmed copies or shards than they should have.
+	IncompleteContainers uint64 `json:"incompleteContainers,omitempty"`
 }
 
 // Tolerance is how many disks, or machines, or racks may fail, whichever they are.
@@ -25,6 +27,7 @@ type Tolerance struct {
 func safetyFrom(s *ompb.Safety) Safety {
 	out := Safety{Summary: s.GetSummary(), Unknown: s == nil || s.Unknown, Store: toleranceFrom(s.GetStore()),
 		Metadata: toleranceFrom(s.GetMetadata())}
+	out.IncompleteContainers = s.GetUnreadableContainers() + s.GetShortContainers() + s.GetUnconfirmedContainers()
 	if s.GetData() != nil {
 		out.Data = new(toleranceFrom(s.Data))
 	}

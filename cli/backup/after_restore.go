@@ -77,27 +77,31 @@ func awaitChecks(ctx context.Context, s *cli.Session, c *client.Client) (waited 
 	}
 }
 
-// repairs is the part of *client.Client that reports on the replication manager.
-type repairs interface {
-	Plan(ctx context.Context, assumed *ompb.Plan) ([]*ompb.PlannedStep, error)
-	Replication(ctx context.Context) (client.ReplicationReport, error)
+// statusSource is the part of *client.Client that awaitCopies needs.
+type statusSource interface {
+	Status(ctx context.Context) (client.ClusterStatus, error)
 }
 
-// awaitCopies waits while om can give the data more redundancy. A restore fetches only one copy from the backup.
-func awaitCopies(ctx context.Context, s *cli.Session, c repairs) error {
+// repairPatience is how long copies may be missing while om makes none, before "ozone backup wait" gives up.
+const repairPatience = time.Minute
+
+// awaitCopies waits until the datanodes confirm every copy and shard. A restore fetches only one copy from the backup,
+// and the datanode with that copy may have failed since.
+func awaitCopies(ctx context.Context, s *cli.Session, c statusSource) error {
+	worked, before := time.Now(), uint64(0)
 	for polls := 0; ; polls++ {
-		steps, err := c.Plan(ctx, nil) // first, because a step becomes an order
-		if err != nil {
-			return err
-		}
-		report, err := c.Replication(ctx)
+		status, err := c.Status(ctx)
+		incomplete := status.Safety.IncompleteContainers
 		switch {
-		case err != nil || report.ByHealth["UNDER_REPLICATED"] == 0:
+		case err != nil || (incomplete == 0 && !status.Safety.Unknown):
 			return err
-		case !report.Running || (report.Orders == 0 && len(steps) == 0):
-			fmt.Fprintln(s.Err, `Warning: some objects have too few copies. See "ozone admin status".`)
-			return nil
-		case polls == 10:
+		case status.Copies > 0 || incomplete != before:
+			worked, before = time.Now(), incomplete
+		case time.Since(worked) > repairPatience:
+			return ozerr.New(ozerr.Unavailable, "some objects have too few copies or none on the disks that work, "+
+				`so keep the backup: "ozone admin status" says what to do`)
+		}
+		if polls == 10 {
 			fmt.Fprintln(s.Err, "Waiting until all objects have their further copies.")
 		}
 		if !ticks.Sleep(ctx, time.Second) {
@@ -109,8 +113,9 @@ func awaitCopies(ctx context.Context, s *cli.Session, c repairs) error {
 // reportEnd fails if the restore has ended without some objects.
 func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	lost := func(client.MissingObject) error {
-		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read, because the "+
-			`backup lacks them: "ozone admin container report" lists them, and "ozone backup verify" the `+
+		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
+			`"ozone admin container report" lists them. If a disk has failed during the restore, bring it back or `+
+			`restore again. Otherwise the backup lacks them, and "ozone backup verify" lists the `+
 			"damaged files. Put good copies of those back: the store reads them within an hour, or after a restart")
 	}
 	again := true
@@ -133,8 +138,8 @@ func newResumeCommand(s *cli.Session) *cobra.Command {
 		Short: "Let a restored store take the place of its original",
 		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again, and
 fill its disks. The original must not run any more: the command refuses if the backup has gained
-restore points since the restore, or if its last restore point is so new that the next one may
-still come. A restore point of "ozone backup run" says nothing about that, and needs --force.
+restore points since the restore, or if this store has not yet watched the backup for two
+intervals. A restore point of "ozone backup run" has no interval, and needs --force.
 
 The changes that were waiting for a replication target at the time of the backup are sent again.
 At a target without versions they could replace or delete newer objects, so the command then

@@ -10,7 +10,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -49,41 +48,28 @@ func TestResumeSparesReplicas(t *testing.T) {
 	}
 }
 
-// slowCopy is a replication manager that plans a copy for a minute, and carries it out for another one.
+// slowCopy is a store that needs two minutes for a copy, and then has the given safety.
 type slowCopy struct {
 	began time.Time
-	fails bool
+	then  client.Safety
 }
 
-func (c slowCopy) Plan(context.Context, *ompb.Plan) (steps []*ompb.PlannedStep, _ error) {
-	if time.Since(c.began) < time.Minute {
-		steps = append(steps, &ompb.PlannedStep{})
+func (c slowCopy) Status(context.Context) (client.ClusterStatus, error) {
+	if time.Since(c.began) < 2*time.Minute {
+		return client.ClusterStatus{Copies: 1, Safety: client.Safety{IncompleteContainers: 1}}, nil
 	}
-	return steps, nil
+	return client.ClusterStatus{Safety: c.then}, nil
 }
 
-func (c slowCopy) Replication(context.Context) (client.ReplicationReport, error) {
-	report, minutes := client.ReplicationReport{Running: true}, time.Since(c.began)/time.Minute
-	if minutes == 1 {
-		report.Orders = 1
-	}
-	if minutes < 2 || c.fails {
-		report.ByHealth = map[string]uint64{"UNDER_REPLICATED": 1}
-	}
-	return report, nil
-}
-
-func TestWaitIncludesTheFurtherCopies(t *testing.T) {
+func TestWaitSucceedsOnlyWithAllCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, fails := range []bool{false, true} {
-			var said strings.Builder
+		for then, succeeds := range map[client.Safety]bool{{}: true, {IncompleteContainers: 1}: false, {Unknown: true}: false} {
 			var session cli.Session
-			session.Err = &said
-			manager := slowCopy{time.Now(), fails}
-			err := awaitCopies(t.Context(), &session, manager)
-			took, warned := time.Since(manager.began), strings.Contains(said.String(), "too few copies")
-			if err != nil || took != 2*time.Minute || warned != fails {
-				t.Errorf("the copy fails: %v; the wait ends after %v: %v, %q", fails, took, err, said.String())
+			session.Err = new(strings.Builder)
+			store := slowCopy{time.Now(), then}
+			err := awaitCopies(t.Context(), &session, store)
+			if took := time.Since(store.began); (err == nil) != succeeds || took < 2*time.Minute {
+				t.Errorf("with %+v the wait ends after %v: %v", then, took, err)
 			}
 		}
 	})

@@ -65,6 +65,9 @@ func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		at, points := v.points()
 		restored := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		// The last point looks old, but so does a new one if the clock of the original is behind.
+		restored.refused(backup.CheckOriginalStopped(restored.ctx(), restored.admin), "may still write")
+		time.Sleep(2 * time.Minute)
 		restored.must(backup.CheckOriginalStopped(restored.ctx(), restored.admin))
 		original.store("late", 100)
 		original.awaitBackup(2 * time.Minute)
