@@ -33,7 +33,7 @@ func TestComparesWhenOMStartsAnew(t *testing.T) {
 		om.answering(func(hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 			return &dnpb.HeartbeatResponse{ClusterId: "CID-1", Leader: true, Term: term, WantFullReport: term == 2 && !hb.FullReport}, nil
 		})
-		put(t, s, &commonpb.BlockID{Container: 2, Local: term}, data) // makes it send a heartbeat
+		put(t, s, &commonpb.BlockID{Container: term, Local: 1}, data) // a new container causes a heartbeat
 		om.until(t, "the incomplete replica", incomplete)
 	}
 }
