@@ -143,10 +143,36 @@ func TestSingleSignOnPolicies(t *testing.T) {
 	author := company.Token("k1", map[string]any{"email": "kilgore@kilgore.trout", "groups": []string{"chess", "authors"}})
 	s.checkAuthor(author)
 
+	impostor := company.Token("k1",
+		map[string]any{"email": "kilgore@kilgore.trout", "email_verified": false, "groups": "authors"})
+	s.expect(s.signOn(impostor, "").keys(), "cp FILE s/homes/kilgore@kilgore.trout/a", false)
+
 	keys := s.signOn(author, "").keys()
 	administrator := s.signOn(company.Token("k1", map[string]any{"groups": "chess, consoleAdmin"}), "").keys()
 	s.expect(administrator, "admin policy remove s authors", true)
 	s.expect(keys, "cp FILE s/homes/authors/a", false)
+}
+
+// A provider can give an address to another person, but never the subject.
+func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
+	s, company, _ := startSignOn(t, "claim.name", "groups")
+	policy := filepath.Join(t.TempDir(), "homes.json")
+	check(t, os.WriteFile(policy, []byte(`{"Version": "2012-10-17", "Statement": [
+		{"Effect": "Allow", "Action": ["ozone:ReadHistory", "s3:GetBucketLocation"], "Resource": "arn:aws:s3:::homes"},
+		{"Effect": "Allow", "Action": "s3:GetObject",
+			"Resource": ["arn:aws:s3:::homes/${jwt:email}/*", "arn:aws:s3:::homes/${jwt:sub}/*"]}]}`), 0o600))
+	s.expect(signOnRoot, "admin policy create s homes "+policy, true)
+	s.expect(signOnRoot, "mb s/homes", true)
+	token := company.Token("k1", map[string]any{"sub": "id7", "email": "kim@example.com", "groups": "homes"})
+	keys := s.signOn(token, "").keys()
+	for folder, hasPast := range map[string]bool{"id7": true, "kim@example.com": false} {
+		s.expect(signOnRoot, "cp FILE s/homes/"+folder+"/diary", true)
+		later := time.Now().Add(time.Second).Truncate(time.Second)
+		past := "cat s/homes/.snapshot/" + later.UTC().Format(time.RFC3339) + "/" + folder + "/diary"
+		await(t, "the past to exist", func() bool { _, ok := s.mc(signOnRoot, past); return ok })
+		s.expect(keys, "cat s/homes/"+folder+"/diary", true)
+		s.expect(keys, past, hasPast)
+	}
 }
 
 func TestSingleSignOnRolePolicy(t *testing.T) {
@@ -171,6 +197,9 @@ func TestSingleSignOnRefusesTokens(t *testing.T) {
 		{company, map[string]any{"exp": time.Now().Unix() - 1}, "ExpiredTokenException"},
 		{company, map[string]any{"groups": nil, "Groups": "readwrite", "policy": "readwrite"}, "AccessDenied"},
 		{company, map[string]any{"groups": "AdministratorAccess"}, "AccessDenied"},
+		{company, map[string]any{"groups": []string{"team,consoleAdmin"}}, "AccessDenied"},
+		{company, map[string]any{"groups": []string{" consoleAdmin"}}, "AccessDenied"},
+		{company, map[string]any{"preferred_username": "ann/private"}, "InvalidIdentityToken"},
 	} {
 		claims := map[string]any{"groups": "readwrite"}
 		maps.Copy(claims, c.changes)

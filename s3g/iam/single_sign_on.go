@@ -114,8 +114,8 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 	if len(arns) > 0 {
 		return arns, nil
 	}
-	for name := range strings.SplitSeq(strings.Join(claimValues(c.web.claims[settings.Claim]), ","), ",") {
-		if p := c.state.PolicyNamed(strings.TrimSpace(name)); p != nil && p.claimable() {
+	for _, name := range policyNames(c.web.claims[settings.Claim]) {
+		if p := c.state.PolicyNamed(name); p != nil && p.claimable() {
 			arns = append(arns, p.ARN())
 		}
 	}
@@ -123,6 +123,27 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 		return nil, accessDenied("The claim %q of the identity token names no policy of this store.", settings.Claim)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(arns))), nil
+}
+
+// policyNames returns the names in a claim, which is a list or a text with commas. The items of a list are taken
+// literally, so that the group "team,consoleAdmin" does not stand for consoleAdmin.
+func policyNames(claim any) (names []string) {
+	text, isText := claim.(string)
+	if !isText {
+		return claimValues(claim)
+	}
+	for name := range strings.SplitSeq(text, ",") {
+		names = append(names, strings.TrimSpace(name))
+	}
+	return names
+}
+
+// hasSlashInName reports whether a user name would reach into the folder of another person, as "ann/private" does.
+func hasSlashInName(claims map[string]any) bool {
+	return slices.ContainsFunc([]string{"email", "preferred_username", "upn"}, func(claim string) bool {
+		name, _ := claims[claim].(string)
+		return strings.Contains(name, "/")
+	})
 }
 
 // claimable reports whether a claim can name the policy. Of the built-in policies, only MinIO's count: a company's
@@ -141,6 +162,8 @@ func (c *call) beginSignOn(p *Provider) (fields, error) {
 		return nil, expiredToken(id.Expiry)
 	case id.Subject == "":
 		return nil, invalidToken("The web identity token has no subject.")
+	case hasSlashInName(c.web.claims):
+		return nil, invalidToken("The user name or the address in the web identity token has a slash.")
 	case c.state.role(c.roleARN()) != nil: // any other ARN is a placeholder, or MinIO's name for the role policy
 		return nil, accessDenied("To assume a role, the identity provider must be created in IAM.")
 	}
@@ -173,6 +196,9 @@ func jwtKeys(claims map[string]any) map[string][]string {
 		if text, _ := value.(string); text != "" && authz.IsClaimKey("jwt:"+name) {
 			keys["jwt:"+name] = []string{text}
 		}
+	}
+	if slices.Contains(claimValues(claims["email_verified"]), "false") { // it may be the address of somebody else
+		delete(keys, "jwt:email")
 	}
 	return keys
 }

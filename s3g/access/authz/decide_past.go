@@ -47,12 +47,31 @@ func (q *Question) decidePast() Decision {
 	if q.Past.Folder != "" && present.deniedIn(q.Past.Folder) {
 		return deny("a policy denies it for %s", q.Past.Folder)
 	}
+	if len(q.ConditionKeys.Values("jwt:sub")) > 0 {
+		present.ConditionKeys = withoutReusableClaims(q.ConditionKeys)
+		if !present.decideWithHistory().Allowed {
+			return deny("the right depends on a claim that another person may have had at that time")
+		}
+	}
 	// A name can be given again, so a right that comes from the name does not reach back before its bearer.
 	present.ConditionKeys = changedKeys{q.ConditionKeys, "aws:username", nil}
 	if !present.decideWithHistory().Allowed && q.Past.BeforeCaller() {
 		return deny("the right depends on the name of the user, who did not exist at that time")
 	}
 	return d
+}
+
+// withoutReusableClaims hides the claims that an identity provider can pass on to another person, such as jwt:email.
+// The store cannot know since when the caller has had them.
+func withoutReusableClaims(keys ConditionKeys) ConditionKeys {
+	for _, name := range claimKeys {
+		switch name {
+		case "jwt:sub", "jwt:groups", "jwt:iss", "jwt:aud", "jwt:client_id", "jwt:scope":
+		default:
+			keys = changedKeys{keys, name, nil}
+		}
+	}
+	return keys
 }
 
 // decideWithHistory decides on q and on ReadHistory.
