@@ -1,11 +1,14 @@
 package s3g_test
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -186,4 +189,26 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 	if err != nil || len(all) != 1 || !strings.HasPrefix(all[0].Description, "role/app deleted 2 objects") {
 		t.Errorf("%v, %v", all, err)
 	}
+}
+
+// Rights to the S3 name "logs" say nothing about a bucket that has had this name only in another volume.
+func TestDeletedBucketThatS3NeverSaw(t *testing.T) {
+	w := newTown(t)
+	c := w.cluster.Client()
+	w.ok("alice", "PUT /logs", "")
+	err := c.CreateVolume(t.Context(), "prod", "alice")
+	hidden, createErr := c.CreateBucket(t.Context(),
+		client.CreateBucketOptions{Volume: "prod", Bucket: "logs", Owner: "alice"})
+	key := client.KeyRef{BucketRef: hidden.Ref(), Key: "diary"}
+	_, putErr := c.PutObject(t.Context(), key, strings.NewReader(treasure), client.PutOptions{})
+	deleteErr := cli.DeleteKeys(t.Context(), c, hidden.Ref(), []client.DeleteKey{{Key: key.Key}})
+	if err := errors.Join(err, createErr, putErr, deleteErr, c.DeleteBucket(t.Context(), hidden.Ref(), "")); err != nil {
+		t.Fatal(err)
+	}
+	if list := w.ok("alice", "GET /?ozone-deleted", ""); strings.Contains(list, "logs") {
+		t.Errorf("the bucket is listed: %s", list)
+	}
+	w.fails("alice", fmt.Sprint("POST /logs?ozone-undo=@1&deleted=", hidden.ID), "", 404, "NoSuchBucket")
+	w.ok("alice", "DELETE /logs", "")
+	w.fails("alice", fmt.Sprint("POST /logs?ozone-undelete=", hidden.ID), "", 404, "NoSuchBucket")
 }

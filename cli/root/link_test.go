@@ -43,7 +43,9 @@ func TestLinkKeepsTheTwoNamesApart(t *testing.T) {
 	says("sh bucket undelete dev/two", 0, "S3 clients cannot use /dev/two")
 	says("sh bucket delete -r -y dev/two", 0, "")
 	says("sh bucket undelete dev/two --as free", 0, "")
-	says("sh bucket delete -r -y s3v/free", 0, "")
+	says("sh bucket link dev/free s3v/free", 0, "")
+	says("sh bucket delete -r -y s3v/free", 255, "free is a link")
+	says("sh bucket delete -r -y dev/free", 0, "")
 	says("admin check", 0, "")
 
 	policy := client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy, Content: []byte("{}")}}

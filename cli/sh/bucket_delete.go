@@ -3,6 +3,7 @@ package sh
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,12 +51,15 @@ versions and its unfinished uploads.
 
 // checkNoLink refuses to delete a bucket by the name of its link. Users of Ozone expect that to remove only the link.
 func checkNoLink(named cli.URI, b client.Bucket) error {
-	if named.Volume != cli.S3Volume || b.LinkSource == "" {
+	if named.Volume != cli.S3Volume || (b.LinkSource == "" && inVolumeOfS3(b)) {
 		return nil
 	}
 	return ozerr.New(ozerr.NotSupported, `%s is a link: "ozone sh bucket link" changes it, and deleting /%s/%s `+
-		"deletes the bucket with its link", named.Bucket, b.Volume, b.LinkSource)
+		"deletes the bucket with its link", named.Bucket, b.Volume, b.Ref().Bucket)
 }
+
+// inVolumeOfS3 reports whether a bucket is in s3v or in the volume of an access key.
+func inVolumeOfS3(b client.Bucket) bool { return strings.HasPrefix(b.Volume, "s3") }
 
 // emptyBucket deletes all versions of all keys and the unfinished uploads. It fails with
 // KEY_LOCKED if a version is locked.
