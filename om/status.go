@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/status"
@@ -28,10 +30,6 @@ const shownSamples = 100
 // Status returns the problems of the cluster and how full it is. Only the leader knows them; other oms
 // return NotLeader.
 func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
-	return s.getStatus(ctx, &ompb.GetStatus{})
-}
-
-func (s *Server) getStatus(ctx context.Context, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
 	t, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -95,12 +93,29 @@ func (s *Server) getStatus(ctx context.Context, req *ompb.GetStatus) (*ompb.Clus
 		f.MoreMissing = len(missing.GetNext()) > 0
 	}
 	response := status.Assess(f)
-	room := t.blocks.Room(f.Working(), req.RoomFor)
+	room := s.roomFor(t, nil)
 	response.RoomBytes, response.RoomWhenEmptyBytes = room.Free, room.Capacity
 	response.History = s.growth.Samples(shownSamples)
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes
 	return response, nil
+}
+
+// getStatus answers GetStatus. Any reader of a bucket can cause a question about its room, so that takes no census.
+func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
+	if req.RoomFor == nil {
+		return s.Status(ctx)
+	}
+	room := s.roomFor(t, req.RoomFor)
+	return &ompb.ClusterStatus{RoomBytes: room.Free, RoomWhenEmptyBytes: room.Capacity}, nil
+}
+
+// roomFor returns the room on the datanodes that take blocks now. A nil redundancy stands for the default.
+func (s *Server) roomFor(t *leaderState, redundancy *ompb.ReplicationConfig) fleet.Room {
+	working := slices.DeleteFunc(s.view.Nodes(), func(n fleet.Status) bool {
+		return n.Health != fleet.Healthy || t.nodes.State(n.ID) != ompb.InService
+	})
+	return t.blocks.Room(working, redundancy)
 }
 
 // describeStore adds the registered datanodes and the size of all buckets.

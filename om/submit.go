@@ -154,7 +154,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_ListMissingObjects:
 		return t.repair.MissingObjects(ctx, op.ListMissingObjects)
 	case *ompb.Request_GetStatus:
-		status, err := s.getStatus(ctx, op.GetStatus)
+		status, err := s.getStatus(ctx, t, op.GetStatus)
 		return &ompb.Response{Result: &ompb.Response_Status{Status: status}}, err
 	case *ompb.Request_CheckStop:
 		return s.checkStop(ctx, t, op.CheckStop)

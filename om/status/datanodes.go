@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Working returns the datanodes that get new blocks if they have room.
-func (f *Facts) Working() (nodes []fleet.Status) {
+// working returns the datanodes that get new blocks if they have room.
+func (f *Facts) working() (nodes []fleet.Status) {
 	for _, n := range f.Datanodes {
 		if n.Health == fleet.Healthy && !f.OutOf[n.ID] && !fleet.AllFailed(n.Disks) {
 			nodes = append(nodes, n)

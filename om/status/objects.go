@@ -20,7 +20,7 @@ func missingObjects(f *Facts) *ompb.Problem {
 	}
 	advice := f.bringBack() + " If the disks are lost, restore the objects from a copy or delete them; " +
 		`"ozone admin container report" lists all of them.`
-	if len(f.Working()) == len(f.Datanodes) {
+	if len(f.working()) == len(f.Datanodes) {
 		advice = "Restore the objects from a copy, or delete them. If a disk was taken away, bring it back instead. " +
 			`"ozone admin container report" lists all of the objects.`
 	}
@@ -64,7 +64,7 @@ func massChanges(f *Facts) *ompb.Problem {
 
 func writable(f *Facts) *ompb.Problem {
 	usable, full := 0, 0
-	for _, n := range f.Working() {
+	for _, n := range f.working() {
 		if n.Remaining >= max(fleet.LeastRoom(n.Capacity, f.MinFree), 1) {
 			usable++
 		} else {

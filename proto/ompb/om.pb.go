@@ -11725,7 +11725,7 @@ func (x *NodeList) GetNodes() []*NodeInfo {
 // GetStatus returns the problems of the cluster.
 type GetStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The room is computed for a bucket with this redundancy. Without it, the default of the cluster applies.
+	// If this is set, the response has only the room, for a bucket with this redundancy.
 	RoomFor       *ReplicationConfig `protobuf:"bytes,1,opt,name=room_for,json=roomFor,proto3" json:"room_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
