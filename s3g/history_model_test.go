@@ -330,3 +330,27 @@ func (m *historyModel) compare(bucket, folder string, want modelState) {
 		m.reads("root", "/"+bucket+"/"+folder+key, o.content)
 	}
 }
+
+// After a purge, an exact undo of one user keeps an object that an undo has brought back. It cuts off only what that
+// user has appended.
+func TestUndoOfOneUserKeepsTheAppendsOfOthers(t *testing.T) {
+	w := newTown(t)
+	suspect := w.clerk("s3:*")
+	w.ok("root", "PUT /bucket", "")
+	w.ok("root", "PUT /bucket/purged", "x")
+	w.snapshot("first")
+	w.ok("root", "DELETE /bucket/purged", "")
+	purge := client.PurgeOptions{Prefix: "purged", Snapshots: true}
+	if _, err := w.cluster.Client().PurgeHistory(t.Context(), client.S3Bucket("bucket"), purge); err != nil {
+		t.Fatal(err)
+	}
+	w.ok("root", "PUT /bucket/log", "a")
+	w.snapshot("second")
+	w.ok("root", "DELETE /bucket/log", "")
+	w.ok(suspect, "PUT /bucket/log", "forged")
+	w.ok("root", "POST /bucket?ozone-undo=second", "")
+	w.ok("root", "PUT /bucket/log", "b", "x-amz-write-offset-bytes", "1")
+	w.ok(suspect, "PUT /bucket/log", "c", "x-amz-write-offset-bytes", "2")
+	w.ok("root", "POST /bucket?ozone-undo=first&exact&by="+suspect, "")
+	w.reads("root", "/bucket/log", "ab")
+}

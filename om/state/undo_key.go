@@ -41,7 +41,7 @@ func (k keyUndo) step() *ompb.UndoStep {
 		want, to = k.lastUpload(), present
 	case want.version == nil && k.r.Exact && k.r.By != "" && k.plan.Incomplete &&
 		cur != nil && cur.WrittenIndex <= to:
-		want = k.cur // it was only renamed or copied, and its original may be gone
+		want, to = k.cur, k.beforeAppendsOfUser() // it was only renamed or copied, and its original may be gone
 	}
 	if want.version == nil {
 		return k.stepForNewKey()
@@ -60,6 +60,17 @@ func (k keyUndo) step() *ompb.UndoStep {
 		return nil
 	}
 	return step
+}
+
+// beforeAppendsOfUser returns the last raft index at which the current object had nothing that PlanUndo.By has appended
+// since the moment. Unlike firstAppend, it includes appends from before an undo brought the object back.
+func (k keyUndo) beforeAppendsOfUser() uint64 {
+	for _, part := range k.complete(k.cur).GetParts() {
+		if a := part.Before; a.GetIndex() > k.at && a.User == k.r.By {
+			return a.Index - 1
+		}
+	}
+	return present
 }
 
 // stepForNewKey returns the step for a key that had no version in the state to which it returns, or nil.
