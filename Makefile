@@ -22,11 +22,11 @@ WEED ?= $(shell command -v weed)
 # go test, with all failures repeated at the end.
 GOTESTSUM := $(shell command -v gotestsum || echo go run gotest.tools/gotestsum@v1.13.0) --format-icons text
 # These packages run real programs, one package at a time.
-PROCESSES = $(filter-out %/integration/sim,$(shell go list ./integration/...))
+PROCESSES = $(filter-out %/integration/sim %/integration/conformance,$(shell go list ./integration/...))
 # These have no code but their tests, which check files: see the targets rules and analysis.
 CHECKS := $(MODULE)/internal/coderules $(MODULE)/release
 # All others are unit tests. The slowest start first, so that none is left alone at the end.
-SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g om om/raftnode s3g/frontend datanode/store om/state client local)
+SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g om om/raftnode s3g/frontend datanode/store om/state client standalone)
 UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list ./...))
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.

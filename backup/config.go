@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/place"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 )

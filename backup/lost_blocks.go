@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	ombackup "github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 )
 
 const (

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/replicationrule"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -41,13 +42,13 @@ type Target struct {
 // Selects reports whether a rule selects a version, and returns the storage class of its copy. With anyTags, the tags
 // do not matter.
 func (t *Target) Selects(key string, tags map[string]string, anyTags bool) (class string, ok bool) {
-	rule := t.row.Rule(key, tags, anyTags)
+	rule := replicationrule.Match(t.row, key, tags, anyTags)
 	return rule.GetStorageClass(), rule != nil
 }
 
 // SendsDeletions reports whether the rule for a key sends deletions of keys, and deletions of versions.
 func (t *Target) SendsDeletions(key string) (ofKeys, ofVersions bool) {
-	rule := t.row.Rule(key, nil, true)
+	rule := replicationrule.Match(t.row, key, nil, true)
 	return rule.GetDeleteMarkers(), rule.GetDeletes()
 }
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -66,10 +66,10 @@ func (s *Server) keepBackups(ctx context.Context) {
 	bases.Go(func() { s.keepBases(ctx, pause, baseDue, baseCopied) })
 	for ticks.Wait(ctx, pause, baseCopied) {
 		long, err := s.copyChanges(ctx)
-		if long || errors.Is(err, backup.ErrNeedsBase) {
+		if long || errors.Is(err, ombackup.ErrNeedsBase) {
 			signal(baseDue) // unless one is being copied
 		}
-		if !errors.Is(err, backup.ErrNeedsBase) {
+		if !errors.Is(err, ombackup.ErrNeedsBase) {
 			s.noteBackup(ctx, pause, err)
 		}
 	}
@@ -106,7 +106,7 @@ func (s *Server) backupIsDamaged() bool {
 	if dir == "" {
 		return false
 	}
-	chain, err := backup.Newest(dir)
+	chain, err := ombackup.Newest(dir)
 	if err != nil { // copyChanges finds that too
 		return false
 	}
@@ -132,7 +132,7 @@ func (s *Server) copyChanges(ctx context.Context) (long bool, err error) {
 	if dir == "" {
 		return false, nil
 	}
-	chain, err := backup.Newest(dir)
+	chain, err := ombackup.Newest(dir)
 	if err != nil {
 		return false, err
 	}
@@ -156,7 +156,7 @@ func (s *Server) copyBase(ctx context.Context) (string, error) {
 	if dir == "" {
 		return "", nil
 	}
-	if err := backup.Prune(dir, keptBackups); err != nil {
+	if err := ombackup.Prune(dir, keptBackups); err != nil {
 		return "", err
 	}
 	oms, acknowledged := s.backupSources(ctx)
@@ -164,40 +164,40 @@ func (s *Server) copyBase(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return path, backup.Prune(dir, keptBackups)
+	return path, ombackup.Prune(dir, keptBackups)
 }
 
 // backupSources returns the oms that answer, and the raft index that the leader has acknowledged.
-func (s *Server) backupSources(ctx context.Context) ([]backup.Source, uint64) {
-	var oms []backup.Source
+func (s *Server) backupSources(ctx context.Context) ([]ombackup.Source, uint64) {
+	var oms []ombackup.Source
 	for _, l := range s.links {
-		if om, ok := l.om.(backup.Source); ok {
+		if om, ok := l.om.(ombackup.Source); ok {
 			oms = append(oms, om)
 		}
 	}
-	oms, acknowledged, _ := backup.Sources(ctx, oms)
+	oms, acknowledged, _ := ombackup.Sources(ctx, oms)
 	return oms, acknowledged
 }
 
 // fetchBackup fetches a file from the first om that can give it.
-func (s *Server) fetchBackup(ctx context.Context, oms []backup.Source, want *ompb.GetBackup,
-	dir string) (string, backup.Header, error) {
+func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *ompb.GetBackup,
+	dir string) (string, ombackup.Header, error) {
 	want.Node, want.MaxAgeNs = s.id.node, int64(s.cfg.OMBackup/sharedBackup)
 	var failed error
 	for _, om := range oms {
-		path, h, err := backup.Fetch(ctx, om, want, dir, s.orders.throttle)
+		path, h, err := ombackup.Fetch(ctx, om, want, dir, s.orders.throttle)
 		if err == nil {
 			return path, h, nil
 		}
 		failed = errors.Join(failed, err)
 	}
-	return "", backup.Header{}, cmp.Or(failed, errors.New("no om answers"))
+	return "", ombackup.Header{}, cmp.Or(failed, errors.New("no om answers"))
 }
 
 // backupsDir returns the folder for backups on the first disk that works and has room, "" if there is none.
 func (s *Server) backupsDir() string {
 	for _, d := range s.set.Disks() {
-		if !d.Failed && d.Remaining >= backup.MinRoom {
+		if !d.Failed && d.Remaining >= ombackup.MinRoom {
 			return filepath.Join(d.Path, backupsDir)
 		}
 	}

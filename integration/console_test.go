@@ -22,9 +22,9 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // TestConsole uses the web console in a browser as people use it, in open and in secure mode.
@@ -42,7 +42,7 @@ func TestConsole(t *testing.T) {
 // consoleIdentityProvider signs in through an identity provider, chooses a role, and stays signed in after the
 // end of the session.
 func consoleIdentityProvider(t *testing.T, ctx context.Context) {
-	c, company := ozonetest.Start(t, ozonetest.Secure()), s3gtest.NewProvider(t)
+	c, company := ozonetest.Start(t, ozonetest.Secure()), conformance.NewProvider(t)
 	endpoint := strings.Replace(c.Endpoint(), "127.0.0.1", "console.test", 1)
 	company.Allow(endpoint + "/_console/")
 	check(t, iam.NewDirectory(c.Client(), time.Now).Update(t.Context(), func(tx *iam.Tx) error {

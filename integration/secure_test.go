@@ -13,8 +13,8 @@ import (
 	tcexec "github.com/testcontainers/testcontainers-go/exec"
 
 	"github.com/mini-ozone/mini-ozone/integration/clients"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // secretOf reads what `ozone s3 getsecret` printed.
@@ -30,10 +30,10 @@ func secretOf(t *testing.T, out string) string {
 }
 
 // secureTarget is a store in secure mode with two users.
-func secureTarget(url string, secret func(user string) string) s3gtest.Target {
-	return s3gtest.Target{
-		URL: url, Secure: true, Has: s3gtest.EncryptionKey, AccessKey: "alice", SecretKey: secret("alice"),
-		Other: s3gtest.User{AccessKey: "bob", SecretKey: secret("bob")},
+func secureTarget(url string, secret func(user string) string) conformance.Target {
+	return conformance.Target{
+		URL: url, Secure: true, Has: conformance.EncryptionKey, AccessKey: "alice", SecretKey: secret("alice"),
+		Other: conformance.User{AccessKey: "bob", SecretKey: secret("bob")},
 	}
 }
 
@@ -83,5 +83,5 @@ func TestSecureContainers(t *testing.T) {
 		return secretOf(t, string(text))
 	}
 	tg := secureTarget(c.endpoint, secret)
-	t.Run("S3 cases", func(t *testing.T) { s3gtest.Run(t, tg) })
+	t.Run("S3 cases", func(t *testing.T) { conformance.Run(t, tg) })
 }

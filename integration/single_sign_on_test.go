@@ -16,9 +16,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 const (
@@ -127,8 +127,8 @@ func (s signOnStore) checkAuthor(token string) {
 }
 
 // startSignOn starts a provider, and a store that reaches it under another name than that of the issuer.
-func startSignOn(t *testing.T, setting, value string) (signOnStore, *s3gtest.Provider, *iam.Directory) {
-	company := s3gtest.NewProvider(t)
+func startSignOn(t *testing.T, setting, value string) (signOnStore, *conformance.Provider, *iam.Directory) {
+	company := conformance.NewProvider(t)
 	company.Secret = signOnSecret
 	key, secret, _ := strings.Cut(signOnRoot, ":")
 	c := ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.openid."+setting, value),
@@ -185,12 +185,12 @@ func TestSingleSignOnRolePolicy(t *testing.T) {
 func TestSingleSignOnRefusesTokens(t *testing.T) {
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	for _, c := range []struct {
-		signer  *s3gtest.Provider
+		signer  *conformance.Provider
 		changes map[string]any
 		code    string
 	}{
 		{company, nil, ""},
-		{s3gtest.NewProvider(t), map[string]any{"iss": company.URL}, "InvalidIdentityToken"},
+		{conformance.NewProvider(t), map[string]any{"iss": company.URL}, "InvalidIdentityToken"},
 		{company, map[string]any{"iss": company.URL + "/other"}, "InvalidIdentityToken"},
 		{company, map[string]any{"aud": "another-client"}, "InvalidIdentityToken"},
 		{company, map[string]any{"sub": ""}, "InvalidIdentityToken"},

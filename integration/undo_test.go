@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/client/omclient"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // terminal runs commands as a user does.
@@ -135,7 +135,7 @@ func TestHistory(t *testing.T) {
 		mustPut(t, s3, "/logs/app.log", []byte("needed"))
 		before := nextSecond()
 		rule := []byte(`<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter></Filter><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>`)
-		if status, answer, _, err := s3.do("PUT", "/logs?lifecycle", rule, "x-amz-checksum-crc32", s3gtest.CRC32(string(rule))); status != 200 {
+		if status, answer, _, err := s3.do("PUT", "/logs?lifecycle", rule, "x-amz-checksum-crc32", conformance.CRC32(string(rule))); status != 200 {
 			t.Fatalf("%d %s %v", status, answer, err)
 		}
 		await(t, "the rule to delete the object", func() bool { return gone("/logs/app.log") })

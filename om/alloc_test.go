@@ -60,7 +60,7 @@ func TestBlockIDsAreUnique(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 8 {
 			wg.Go(func() {
-				for _, l := range leases(t, s, 50, "THREE") {
+				for _, l := range leaseBlocks(t, s, 50, "THREE") {
 					mu.Lock()
 					if id := fmt.Sprint(l.Id.Local); seen[id] {
 						t.Errorf("block %s leased twice", id)
@@ -84,7 +84,7 @@ func TestAbandonedBytesCloseTheirContainer(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	nodes := startNodes(t, s, 1)
-	id := leases(t, s, 1, "ONE")[0].Id.Container
+	id := leaseBlocks(t, s, 1, "ONE")[0].Id.Container
 	report := &dnpb.ContainerReport{Id: id, State: dnpb.ContainerState_OPEN, FileBytes: 64}
 	nodes[0].beat.Containers = append(nodes[0].beat.Containers, report)
 	for range 20 { // each is a chance to be wrong
@@ -105,7 +105,7 @@ func TestBadReplicaClosesItsContainerAtOnce(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	nodes := startNodes(t, s, 3)
-	l := leases(t, s, 1, "THREE")[0]
+	l := leaseBlocks(t, s, 1, "THREE")[0]
 	report := &ompb.Request{Op: &ompb.Request_ReportBadReplica{ReportBadReplica: &ompb.ReportBadReplica{
 		Block: l.Id, NodeId: "dn3", Reason: "broken", CloseContainer: true}}}
 	submit(t, s, report)
@@ -113,7 +113,7 @@ func TestBadReplicaClosesItsContainerAtOnce(t *testing.T) {
 	if st := containerInfo(t, s, l.Id.Container).State; st == dnpb.ContainerState_OPEN {
 		t.Error("still open after the answer")
 	}
-	for _, n := range leases(t, s, 50, "THREE") {
+	for _, n := range leaseBlocks(t, s, 50, "THREE") {
 		if n.Id.Container == l.Id.Container {
 			t.Error("the container was leased again")
 		}
@@ -132,7 +132,7 @@ func TestClosingWaitsForEveryReplica(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	nodes := startNodes(t, s, 3)
-	l := leases(t, s, 1, "THREE")[0]
+	l := leaseBlocks(t, s, 1, "THREE")[0]
 	id := l.Id.Container
 	for _, n := range nodes {
 		n.lazy = true
@@ -171,7 +171,7 @@ func TestAvoidingClosedContainersIsNoTrouble(t *testing.T) {
 	defer closeServer(t, s)
 	startNodes(t, s, 6)
 	var avoided []uint64
-	for _, l := range leases(t, s, 200, "THREE") {
+	for _, l := range leaseBlocks(t, s, 200, "THREE") {
 		if !slices.Contains(avoided, l.Id.Container) {
 			avoided = append(avoided, l.Id.Container)
 			submit(t, s, &ompb.Request{Op: &ompb.Request_ReportBadReplica{ReportBadReplica: &ompb.ReportBadReplica{
@@ -191,12 +191,12 @@ func TestContainersSurviveARestart(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)
 	nodes := startNodes(t, s, 3)
-	ls := leases(t, s, 50, "THREE")
+	ls := leaseBlocks(t, s, 50, "THREE")
 	closing := ls[0].Id.Container
 	submit(t, s, &ompb.Request{Op: &ompb.Request_ReportBadReplica{ReportBadReplica: &ompb.ReportBadReplica{
 		Block: ls[0].Id, CloseContainer: true}}})
 	open := map[uint64]bool{}
-	for _, l := range leases(t, s, 50, "THREE") {
+	for _, l := range leaseBlocks(t, s, 50, "THREE") {
 		open[l.Id.Container] = true
 	}
 	closeServer(t, s)
@@ -206,7 +206,7 @@ func TestContainersSurviveARestart(t *testing.T) {
 		n.s = s
 		n.heartbeat()
 	}
-	for _, l := range leases(t, s, 50, "THREE") {
+	for _, l := range leaseBlocks(t, s, 50, "THREE") {
 		if !open[l.Id.Container] {
 			t.Errorf("container %d is new; %v were open", l.Id.Container, open)
 		}

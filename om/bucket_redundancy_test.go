@@ -20,7 +20,7 @@ func TestTheSchemeOfABucket(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	startNodes(t, s, 4)
-	ref, l := makeBucket(t, s), leases(t, s, 1, "")[0]
+	ref, l := makeBucket(t, s), leaseBlocks(t, s, 1, "")[0]
 	commit(t, s, ref, "key", l, 10)
 	for _, c := range []struct {
 		replication, scheme, want string

@@ -10,7 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/events"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -22,7 +22,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Config of an om server. conf/settings.go describes the settings, and holds their
+// Config of an om server. internal/conf/settings.go describes the settings, and holds their
 // defaults. An empty address means no listener.
 type Config struct {
 	ID          string `conf:"ozone.om.node.id"`

@@ -72,7 +72,7 @@ func TestBlockWithAReferenceRowIsNotDeleted(t *testing.T) {
 	cfg.Blocks.DeleteBacklog, cfg.Blocks.DeleteLimit = 1, 1
 	s := openServer(t, cfg)
 	nodes, ref := startNodes(t, s, 1), makeBucket(t, s)
-	ls := leases(t, s, 3, "ONE")
+	ls := leaseBlocks(t, s, 3, "ONE")
 	for i, l := range ls {
 		commit(t, s, ref, fmt.Sprint(i), l, 10)
 	}

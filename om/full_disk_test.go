@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -30,7 +30,7 @@ func TestFullDiskOfOM(t *testing.T) {
 		newNode(t, s, id).heartbeat()
 	}
 	ref := makeBucket(t, s)
-	l := leases(t, s, 2, "THREE")
+	l := leaseBlocks(t, s, 2, "THREE")
 	commit(t, s, ref, "a", l[0], 10)
 	commit(t, s, ref, "b", l[1], 10)
 	setUser := func(name, content string) *ompb.Request {
@@ -118,7 +118,7 @@ func TestFullDiskOfOM(t *testing.T) {
 	disk.free.Store(2 << 30)
 	s.lookAtSpace()
 	submit(t, s, createVolume)
-	leases(t, s, 1, "THREE")
+	leaseBlocks(t, s, 1, "THREE")
 	if err := get("b"); err != nil {
 		t.Errorf("at the end: %v", err)
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/om/jobs"
+	"github.com/mini-ozone/mini-ozone/om/leases"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/safety"
@@ -17,7 +17,7 @@ type gauges struct{ *Server }
 
 // registerGauges registers all of them. The state must be open.
 func (s *Server) registerGauges() {
-	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, jobs.Collector(s.jobStatus),
+	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, leases.Collector(s.jobStatus),
 		safety.Collector(s.mayFailForMetrics))
 	g := gauges{s}
 	g.raft()
@@ -27,7 +27,7 @@ func (s *Server) registerGauges() {
 	g.encoding()
 	g.checks()
 	g.add("late_jobs", "Backups and replications that have fallen behind (leader).", nil,
-		func() float64 { return float64(jobs.Late(s.jobStatus())) })
+		func() float64 { return float64(leases.Late(s.jobStatus())) })
 }
 
 func (g gauges) add(name, help string, labels prometheus.Labels, f func() float64) {

@@ -96,7 +96,7 @@ func allocate(count uint32, replication string) *ompb.Request {
 		Count: count, Replication: replication}}}
 }
 
-func leases(t testing.TB, s *Server, count uint32, replication string) []*ompb.BlockLease {
+func leaseBlocks(t testing.TB, s *Server, count uint32, replication string) []*ompb.BlockLease {
 	t.Helper()
 	return submit(t, s, allocate(count, replication)).GetLeases().GetLeases()
 }

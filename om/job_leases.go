@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/om/jobs"
+	"github.com/mini-ozone/mini-ozone/om/leases"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -14,11 +14,11 @@ import (
 )
 
 // newJobBoard returns the job leases of a term that begins now.
-func (s *Server) newJobBoard() *jobs.Board {
+func (s *Server) newJobBoard() *leases.Board {
 	if len(s.cfg.Peers) > 1 {
-		return jobs.New(time.Now(), "")
+		return leases.New(time.Now(), "")
 	}
-	return jobs.New(time.Now(), filepath.Join(s.cfg.Dir, "job-guests"))
+	return leases.New(time.Now(), filepath.Join(s.cfg.Dir, "job-guests"))
 }
 
 // leaseJob answers LeaseJob. An om that has been deposed without noticing it must not give out leases.
@@ -59,7 +59,7 @@ func (s *Server) jobStatus() []*ompb.JobStatus {
 		return nil
 	}
 	if needs := s.backupNeeds(); needs.GetContinuous() {
-		t.jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * jobs.Period),
+		t.jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * leases.Period),
 			Error: `start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
 	} else if needs != nil {
 		t.jobs.Forget(time.Now(), ompb.BackupJob)

@@ -38,7 +38,7 @@ func missingKeys(t *testing.T, s *Server) []string {
 func TestMissingObjects(t *testing.T) {
 	s, all, _, _ := redundantServer(t, 3)
 	ref := &ompb.BucketRef{Volume: "s3u", Bucket: "bucket"}
-	lease := leases(t, s, 1, "THREE")[0]
+	lease := leaseBlocks(t, s, 1, "THREE")[0]
 	commit(t, s, ref, "x", lease, 10)
 	for _, key := range []string{"copy 1", "copy 2"} {
 		submit(t, s, &ompb.Request{User: "u", Op: &ompb.Request_CopyKey{CopyKey: &ompb.CopyKey{Source: ref, SourceKey: "x", Ref: ref, Key: key}}})
@@ -96,7 +96,7 @@ func TestDamagedOnlyReplica(t *testing.T) {
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
 	all := startNodes(t, s, 1)
-	lease := leases(t, s, 1, "ONE")[0]
+	lease := leaseBlocks(t, s, 1, "ONE")[0]
 	commit(t, s, makeBucket(t, s), "key", lease, 10)
 	all[0].report(lease.Id.Container, dnpb.ContainerState_OPEN, 10)
 	all[0].lost = map[uint64][]uint64{lease.Id.Container: {lease.Id.Local}}

@@ -15,7 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
-	"github.com/mini-ozone/mini-ozone/om/jobs"
+	"github.com/mini-ozone/mini-ozone/om/leases"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/om/safety"
@@ -43,7 +43,7 @@ type leaderState struct {
 	blocks *blocks.Manager
 	tokens *blocks.Tokens
 	repair *repair.Manager
-	jobs   *jobs.Board
+	jobs   *leases.Board
 
 	gateways safety.Gateways
 }

@@ -117,7 +117,7 @@ func TestLocationsHaveHealthyNodesFirst(t *testing.T) {
 	defer closeServer(t, s)
 	nodes := startNodes(t, s, 3)
 	ref := makeBucket(t, s)
-	l := leases(t, s, 1, "THREE")[0]
+	l := leaseBlocks(t, s, 1, "THREE")[0]
 	commit(t, s, ref, "key", l, 10)
 	for _, alive := range nodes {
 		clk.advance(time.Minute)
@@ -156,7 +156,7 @@ func TestDeletedBlocksAreSwept(t *testing.T) {
 	defer closeServer(t, s)
 	nodes := startNodes(t, s, 3)
 	ref := makeBucket(t, s)
-	ls := leases(t, s, 2, "THREE")
+	ls := leaseBlocks(t, s, 2, "THREE")
 	commit(t, s, ref, "gone", ls[0], 10)
 	commit(t, s, ref, "kept", ls[1], 10)
 	nodes[2].lazy = true
@@ -187,7 +187,7 @@ func TestBacklogOfFreedBlocksWaitsForNoInterval(t *testing.T) {
 	for range keys {
 		key := &ompb.CommitKey{Ref: ref, Key: "gone", Size: each, Etag: "d41d8cd98f00b204e9800998ecf8427e"}
 		for len(key.Blocks) < each {
-			key.Blocks = append(key.Blocks, &commonpb.Block{Id: leases(t, s, 1, "ONE")[0].Id, BlockLength: 1, Length: 1})
+			key.Blocks = append(key.Blocks, &commonpb.Block{Id: leaseBlocks(t, s, 1, "ONE")[0].Id, BlockLength: 1, Length: 1})
 		}
 		submit(t, s, ompb.New(key))
 		deleteKey(t, s, ref, "gone")
@@ -212,7 +212,7 @@ func TestSweepGoesOnAfterARestart(t *testing.T) {
 	s := openServer(t, cfg)
 	nodes := startNodes(t, s, 1)
 	ref := makeBucket(t, s)
-	commit(t, s, ref, "gone", leases(t, s, 1, "ONE")[0], 10)
+	commit(t, s, ref, "gone", leaseBlocks(t, s, 1, "ONE")[0], 10)
 	nodes[0].lazy = true
 	deleteKey(t, s, ref, "gone")
 	until(t, nodes, "the order is out", func() bool { return len(nodes[0].taken) > 0 })
@@ -265,7 +265,7 @@ func TestOverTheNetwork(t *testing.T) {
 	if err := c.Call(testContext(t), "om.Heartbeat", beat, &response); err != nil || response.ClusterId == "" {
 		t.Errorf("heartbeat %v, %v", &response, err)
 	}
-	leases(t, s, 1, "ONE")
+	leaseBlocks(t, s, 1, "ONE")
 	client := &http.Client{Timeout: patience}
 	defer client.CloseIdleConnections()
 	pages := []struct{ path, want string }{

@@ -23,7 +23,7 @@ func redundantServer(t *testing.T, nodes int) (*Server, []*fakeNode, *clock, []u
 	all := startNodes(t, s, nodes)
 	ref := makeBucket(t, s)
 	var ids []uint64
-	for i, l := range leases(t, s, 8, "THREE") {
+	for i, l := range leaseBlocks(t, s, 8, "THREE") {
 		commit(t, s, ref, string(rune('a'+i)), l, 10)
 		if slices.Contains(ids, l.Id.Container) {
 			continue
@@ -106,7 +106,7 @@ func TestDecommissionAndRecommission(t *testing.T) {
 		}
 	}
 	setNodeState(t, s, leaver, ompb.Decommissioning)
-	for _, l := range leases(t, s, 20, "THREE") {
+	for _, l := range leaseBlocks(t, s, 20, "THREE") {
 		for _, n := range l.Replicas {
 			if n.Id == leaver {
 				t.Fatal("a lease on a datanode that is leaving")
@@ -222,7 +222,7 @@ func TestADatanodeUnderAnotherName(t *testing.T) {
 			s := openServer(t, cfg)
 			t.Cleanup(func() { closeServer(t, s) })
 			all := startNodes(t, s, 3)
-			l := leases(t, s, 1, replication)[0]
+			l := leaseBlocks(t, s, 1, replication)[0]
 			commit(t, s, makeBucket(t, s), "key", l, 10)
 			for _, n := range all {
 				if slices.ContainsFunc(l.Replicas, func(r *commonpb.Node) bool { return r.Id == n.beat.Node.Id }) {

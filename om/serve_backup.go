@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -65,7 +65,7 @@ func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.Bac
 		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, err, "read the log")
 	}
 	h.After, h.Index, h.Term = req.Have, index, term
-	return backup.ChangesPart(h, changes)
+	return ombackup.ChangesPart(h, changes)
 }
 
 // keepsBackups reports whether a datanode should keep copies of the metadata.
@@ -82,7 +82,7 @@ func (s *Server) keepsBackups(node string) (keeps bool, err error) {
 func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
 		st := s.view.Status(n.GetNode().GetId())
-		if n.State() == ompb.InService && st.Health != fleet.Dead && st.HasDisk(backup.MinRoom) {
+		if n.State() == ompb.InService && st.Health != fleet.Dead && st.HasDisk(ombackup.MinRoom) {
 			ids = append(ids, st.ID)
 		}
 		if len(ids) == backupHolders {
@@ -93,7 +93,7 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 }
 
 // makeBackup writes a backup of the current state. It does not block new changes.
-func (s *Server) makeBackup(req *ompb.GetBackup, write func(backup.Header, func(io.Writer) error) error) error {
+func (s *Server) makeBackup(req *ompb.GetBackup, write func(ombackup.Header, func(io.Writer) error) error) error {
 	return s.node.View(func(tx *table.Txn) error {
 		h := s.backupHeader(tx)
 		if h.Cluster == "" {
@@ -110,7 +110,7 @@ func (s *Server) makeBackup(req *ompb.GetBackup, write func(backup.Header, func(
 		_, _, _, _ = s.node.ChangesUpTo(storeBackup+" next", h.Index, h.Term, h.Index, h.Term)
 		h.WithBlocks = true
 		return write(h, func(w io.Writer) error {
-			if err := cmp.Or(backup.WriteBlocks(w, state.BlocksSince(tx, h.After)), tx.Err()); err != nil {
+			if err := cmp.Or(ombackup.WriteBlocks(w, state.BlocksSince(tx, h.After)), tx.Err()); err != nil {
 				return err
 			}
 			return metadata(w)
@@ -122,7 +122,7 @@ func (s *Server) makeBackup(req *ompb.GetBackup, write func(backup.Header, func(
 const storeBackup = "the store"
 
 // writeChanges writes the entries of the log between the caller's backup and a new one.
-func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h backup.Header) (err error) {
+func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h ombackup.Header) (err error) {
 	var changes []byte
 	for index, term := req.Have, req.Term; index < h.Index && err == nil; {
 		if changes, index, term, err = s.node.ChangesUpTo(storeBackup, index, term, h.Index, h.Term); err == nil {
@@ -132,8 +132,8 @@ func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h backup.Header)
 	return err
 }
 
-func (s *Server) backupHeader(tx *table.Txn) backup.Header {
-	return backup.Header{Cluster: state.ClusterID(tx), OM: s.cfg.ID, Index: tx.Index(), Term: tx.Term(),
+func (s *Server) backupHeader(tx *table.Txn) ombackup.Header {
+	return ombackup.Header{Cluster: state.ClusterID(tx), OM: s.cfg.ID, Index: tx.Index(), Term: tx.Term(),
 		Time: time.Now().UTC(), Recovery: state.Recovery(tx), Secure: s.cfg.Secure}
 }
 

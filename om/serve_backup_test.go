@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -25,7 +25,7 @@ func TestBackupsHaveNoSecrets(t *testing.T) {
 	cfg.Secure = true
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
-	first, h, err := backup.Fetch(t.Context(), s, &ompb.GetBackup{}, t.TempDir(), nil)
+	first, h, err := ombackup.Fetch(t.Context(), s, &ompb.GetBackup{}, t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,11 +36,11 @@ func TestBackupsHaveNoSecrets(t *testing.T) {
 	}
 	changes := &ompb.GetBackup{Have: h.Index, Term: h.Term, Cluster: h.Cluster}
 	for want, dir := range map[*ompb.GetBackup]string{{}: t.TempDir(), changes: first + ".changes"} {
-		path, h, err := backup.Fetch(t.Context(), s, want, dir, nil)
+		path, h, err := ombackup.Fetch(t.Context(), s, want, dir, nil)
 		if err != nil || !h.Secure {
 			t.Fatalf("%+v, %v", h, err)
 		}
-		_, stream, err := backup.Open(path)
+		_, stream, err := ombackup.Open(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestFewDatanodesKeepBackups(t *testing.T) {
 		t.Errorf("%v keep backups", ids)
 	}
 	// Datanodes without room leave it to the next ones.
-	nodes[0].beat.Disks[0].Remaining, nodes[2].beat.Disks[0].Failed = backup.MinRoom-1, true
+	nodes[0].beat.Disks[0].Remaining, nodes[2].beat.Disks[0].Failed = ombackup.MinRoom-1, true
 	for _, n := range nodes {
 		n.heartbeat()
 	}

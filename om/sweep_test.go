@@ -17,7 +17,7 @@ func TestDeadDatanodeHoldsUpNoDeletions(t *testing.T) {
 	nodes := startNodes(t, s, 3)
 	ref := makeBucket(t, s)
 	const blocks = 7
-	for i, l := range leases(t, s, blocks, "THREE") {
+	for i, l := range leaseBlocks(t, s, blocks, "THREE") {
 		key := fmt.Sprint("gone", i)
 		commit(t, s, ref, key, l, 10)
 		deleteKey(t, s, ref, key)

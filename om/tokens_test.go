@@ -128,12 +128,12 @@ func TestTokenKeysRotate(t *testing.T) {
 	}
 	clk.advance(24 * time.Hour)
 	eventually("no second key", func() bool { return len(n.heartbeat().TokenKeys) == 2 })
-	eventually("the second key is not settled yet, but used", func() bool { return known(leases(t, s, 1, "ONE")[0]) })
+	eventually("the second key is not settled yet, but used", func() bool { return known(leaseBlocks(t, s, 1, "ONE")[0]) })
 	clk.advance(2 * time.Minute)
 	n.heartbeat()
-	eventually("the second key is not used", func() bool { return !known(leases(t, s, 1, "ONE")[0]) })
+	eventually("the second key is not used", func() bool { return !known(leaseBlocks(t, s, 1, "ONE")[0]) })
 	keys.Add(n.heartbeat().TokenKeys, clk.now())
-	if !known(leases(t, s, 1, "ONE")[0]) {
+	if !known(leaseBlocks(t, s, 1, "ONE")[0]) {
 		t.Error("the current key is not distributed")
 	}
 	clk.advance(8 * 24 * time.Hour)

@@ -33,7 +33,7 @@ func newBenchOM(b *testing.B, window time.Duration) *benchOM {
 	o := &benchOM{Server: openServer(b, cfg), b: b}
 	b.Cleanup(func() { closeServer(b, o.Server) })
 	startNodes(b, o.Server, 1)
-	o.ref, o.container = makeBucket(b, o.Server), leases(b, o.Server, 1, "ONE")[0].Id.Container
+	o.ref, o.container = makeBucket(b, o.Server), leaseBlocks(b, o.Server, 1, "ONE")[0].Id.Container
 	return o
 }
 

@@ -34,7 +34,7 @@ func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
 	all, ref := startNodes(t, s, 3), makeBucket(t, s)
 	const size = 20 << 20 // a tenth of each disk, and more than a datanode needs to take blocks again
 	for range 2 {
-		commit(t, s, ref, "k", leases(t, s, 1, "THREE")[0], size)
+		commit(t, s, ref, "k", leaseBlocks(t, s, 1, "THREE")[0], size)
 		deleteKey(t, s, ref, "k")
 	}
 	if h := bucketInfo(t, s, ref).History; h.Bytes != 2*size || h.WindowNs != int64(24*time.Hour) {
@@ -60,7 +60,7 @@ func TestNextLeaderCompletesAFork(t *testing.T) {
 	s := openServer(t, cfg)
 	startNodes(t, s, 3)
 	source := makeBucket(t, s)
-	commit(t, s, source, "k", leases(t, s, 1, "THREE")[0], 10)
+	commit(t, s, source, "k", leaseBlocks(t, s, 1, "THREE")[0], 10)
 	req, fork := forkBucket(source, "fork")
 	submit(t, s, req)
 	deleteKey(t, s, source, "k")

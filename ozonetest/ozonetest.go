@@ -22,32 +22,32 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/conf"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // Cluster is a running store.
 type Cluster struct {
-	cluster *local.Cluster
+	cluster *standalone.Cluster
 }
 
 // Option changes the cluster that Start starts.
-type Option func(testing.TB, *local.Options)
+type Option func(testing.TB, *standalone.Options)
 
 // Datanodes sets the number of datanodes. The default is one. With three or more, objects have
 // three replicas unless Replication says otherwise.
 func Datanodes(n int) Option {
-	return func(_ testing.TB, o *local.Options) { o.Datanodes = n }
+	return func(_ testing.TB, o *standalone.Options) { o.Datanodes = n }
 }
 
 // Replication sets the number of replicas of each object: 1 or 3.
 func Replication(n int) Option {
-	return func(_ testing.TB, o *local.Options) { o.Replication = n }
+	return func(_ testing.TB, o *standalone.Options) { o.Replication = n }
 }
 
 // Set sets a configuration key, such as "ozone.scm.block.size" to "1MB".
 func Set(key, value string) Option {
-	return func(t testing.TB, o *local.Options) {
+	return func(t testing.TB, o *standalone.Options) {
 		if err := o.Conf.Set(key, value, "ozonetest"); err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func Secure() Option { return Set("ozone.security.enabled", "true") }
 
 // Log writes the logs of the servers to the log of the test.
 func Log() Option {
-	return func(t testing.TB, o *local.Options) {
+	return func(t testing.TB, o *standalone.Options) {
 		o.Log = zerolog.New(zerolog.NewTestWriter(t))
 	}
 }
@@ -67,17 +67,17 @@ func Log() Option {
 // DataDir stores the data in dir, so that another Start can use it after Close. The default is a
 // temporary directory.
 func DataDir(dir string) Option {
-	return func(_ testing.TB, o *local.Options) { o.DataDir, o.Ephemeral = dir, false }
+	return func(_ testing.TB, o *standalone.Options) { o.DataDir, o.Ephemeral = dir, false }
 }
 
 // Start starts a store, and closes it at the end of the test. If this fails, the test fails.
 func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
-	o := local.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: zerolog.Nop()}
+	o := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: zerolog.Nop()}
 	for _, option := range options {
 		option(t, &o)
 	}
-	c, err := local.Start(t.Context(), o)
+	c, err := standalone.Start(t.Context(), o)
 	if err != nil {
 		t.Fatalf("ozonetest: %v", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // TestUnits checks that the services of systemd start programs that the package has, with files that

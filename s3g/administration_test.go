@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 func TestWildcardOnBucketsGrantsNoAdministration(t *testing.T) {
@@ -38,23 +38,23 @@ func TestWildcardOnBucketsGrantsNoAdministration(t *testing.T) {
 // A thief cannot escape a release by locking with sessions or with further keys.
 func TestLocksBelongToTheKeyBehindASession(t *testing.T) {
 	w := newTown(t)
-	api, root := &world{url: w.url, client: http.DefaultClient}, s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	api, root := &world{url: w.url, client: http.DefaultClient}, conformance.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
 	w.ok("root", "PUT /bucket", "", "x-amz-bucket-object-lock-enabled", "true")
 	api.done(t, root, "CreateRole", "RoleName", "r", "AssumeRolePolicyDocument",
 		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"`+identity.AccountID+`"},"Action":"sts:AssumeRole"}}`)
 	api.done(t, root, "PutRolePolicy", "RoleName", "r", "PolicyName", "all", "PolicyDocument", iamPolicy("Allow", "*"))
-	assume := func(as s3gtest.Signer) s3gtest.Signer {
+	assume := func(as conformance.Signer) conformance.Signer {
 		return api.credentials(t, as, "sts", "AssumeRole", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/r", "RoleSessionName", "any")
 	}
 	stolen := api.user(t, root, "app", "*")
-	for _, as := range []s3gtest.Signer{
+	for _, as := range []conformance.Signer{
 		root, stolen, api.credentials(t, stolen, "sts", "GetSessionToken"), assume(assume(stolen)),
 		api.credentials(t, stolen, "iam", "CreateAccessKey"),
 	} {
 		r, _ := http.NewRequestWithContext(t.Context(), "PUT", w.url+"/bucket/key", nil)
 		r.Header.Set("X-Amz-Object-Lock-Legal-Hold", "ON")
 		r.Header.Set("Content-MD5", "1B2M2Y8AsgTpgAmY7PhCfg==")
-		as.Header(r, s3gtest.SHA256(""))
+		as.Header(r, conformance.SHA256(""))
 		if status, _, body := api.send(t, r); status != http.StatusOK {
 			t.Fatal(body)
 		}

@@ -16,10 +16,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // serveSecure starts a gateway in secure mode and returns its URL and alice's secret.
@@ -118,7 +118,7 @@ func TestErrorsOfHead(t *testing.T) {
 	}
 }
 
-// Cases that s3gtest cannot run against all endpoints: settings, and checks that only this
+// Cases that conformance cannot run against all endpoints: settings, and checks that only this
 // gateway has.
 func TestSecureDetails(t *testing.T) {
 	cluster, url, secret := serveSecure(t, func(c *s3g.Config) { c.Domains = []string{"s3.test"} })
@@ -149,7 +149,7 @@ func TestSecureDetails(t *testing.T) {
 		r.Header.Set("Content-Md5", "AAAAAAAAAAAAAAAAAAAAAA==")
 	}), 400, "IncompleteBody", "") // not aws-chunked at all
 
-	v2 := s3gtest.Signer{AccessKey: "alice", Secret: secret}
+	v2 := conformance.Signer{AccessKey: "alice", Secret: secret}
 	virtual := func(secretOf string) *http.Request {
 		// What is signed has the bucket in the path, what is sent in the host.
 		req := alice.request(t, "GET", url+"/bucket/k", "", nil)
@@ -188,7 +188,7 @@ func TestSecureDetails(t *testing.T) {
 
 func TestSigV2Off(t *testing.T) {
 	_, url, secret := serveSecure(t, func(c *s3g.Config) { c.SigV2 = false })
-	v2 := s3gtest.Signer{AccessKey: "alice", Secret: secret}
+	v2 := conformance.Signer{AccessKey: "alice", Secret: secret}
 	for name, sign := range map[string]func(*http.Request){
 		"header": v2.V2,
 		"query":  func(r *http.Request) { v2.PresignV2(r, time.Now().Add(time.Minute)) },
@@ -232,7 +232,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s3gtest.Signer{AccessKey: "alice", Secret: secret}.Presign(req, "60")
+	conformance.Signer{AccessKey: "alice", Secret: secret}.Presign(req, "60")
 	answer(t, req)
 	signature := req.URL.Query().Get("X-Amz-Signature")
 	if lines := log.String(); !strings.Contains(lines, "SignatureDoesNotMatch") || strings.Contains(lines, secret) || strings.Contains(lines, signature) {
@@ -245,11 +245,11 @@ func TestPresignedBody(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
 	put := func(who, body string, header ...string) (int, string) {
-		req, err := http.NewRequestWithContext(t.Context(), "PUT", w.url+"/bucket/k?X-Amz-Content-Sha256="+s3gtest.SHA256("hello"), strings.NewReader(body))
+		req, err := http.NewRequestWithContext(t.Context(), "PUT", w.url+"/bucket/k?X-Amz-Content-Sha256="+conformance.SHA256("hello"), strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		s3gtest.Signer{AccessKey: who, Secret: w.signers[who].secret}.PresignBody(req, "60", s3gtest.SHA256("hello"))
+		conformance.Signer{AccessKey: who, Secret: w.signers[who].secret}.PresignBody(req, "60", conformance.SHA256("hello"))
 		for i := 0; i < len(header); i += 2 {
 			req.Header.Set(header[i], header[i+1])
 		}
@@ -260,13 +260,13 @@ func TestPresignedBody(t *testing.T) {
 	if status, code := put("alice", "hello"); status != 200 {
 		t.Errorf("the body: %d %s", status, code)
 	}
-	if status, code := put("alice", "hello", hash, s3gtest.SHA256("hello")); status != 200 {
+	if status, code := put("alice", "hello", hash, conformance.SHA256("hello")); status != 200 {
 		t.Errorf("the same body again: %d %s", status, code)
 	}
 	if status, code := put("alice", "other"); status != 400 || code != "XAmzContentSHA256Mismatch" {
 		t.Errorf("another: %d %s", status, code)
 	}
-	for _, v := range []string{"UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER", s3gtest.SHA256("other")} {
+	for _, v := range []string{"UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER", conformance.SHA256("other")} {
 		if status, code := put("alice", "other", hash, v); status != 403 || code != "AccessDenied" {
 			t.Errorf("another, and a header of %s: %d %s", v, status, code)
 		}
@@ -279,7 +279,7 @@ func TestPresignedBody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s3gtest.Signer{AccessKey: "bob", Secret: w.signers["bob"].secret}.Presign(req, "60")
+	conformance.Signer{AccessKey: "bob", Secret: w.signers["bob"].secret}.Presign(req, "60")
 	if status, code, _ := answer(t, req); status != 403 || code != "AccessDenied" {
 		t.Errorf("unsigned: %d %s", status, code)
 	}
@@ -300,7 +300,7 @@ func TestPresignedV2SubResource(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s3gtest.Signer{AccessKey: "alice", Secret: w.signers["alice"].secret}.PresignV2(req, time.Now().Add(time.Minute))
+		conformance.Signer{AccessKey: "alice", Secret: w.signers["alice"].secret}.PresignV2(req, time.Now().Add(time.Minute))
 		req.URL.RawQuery += "&" + tc.more
 		if status, code, _ := answer(t, req); status != 403 || code != "SignatureDoesNotMatch" {
 			t.Errorf("%s %s?%s: %d %s", tc.method, tc.path, tc.more, status, code)

@@ -14,10 +14,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // town is a gateway in secure mode with the users alice and bob. The name "" means an anonymous
@@ -475,7 +475,7 @@ func TestUploadsOfTheAccount(t *testing.T) {
 	// The policy of a session limits root, too.
 	public = between(w.ok("root", "POST /bucket/k?uploads", "", "x-amz-acl", "public-read"), "<UploadId>", "</UploadId>")
 	iam := &world{url: w.url, client: http.DefaultClient}
-	session := iam.credentials(t, s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}, "sts", "AssumeRole", "Policy", iamPolicy("Allow", "s3:PutObject"))
+	session := iam.credentials(t, conformance.Signer{AccessKey: "root", Secret: w.signers["root"].secret}, "sts", "AssumeRole", "Policy", iamPolicy("Allow", "s3:PutObject"))
 	r, err := http.NewRequestWithContext(t.Context(), "PUT", w.url+"/bucket/k?partNumber=1&uploadId="+public, strings.NewReader("part"))
 	if err != nil {
 		t.Fatal(err)
@@ -707,7 +707,7 @@ func (w *town) sendInTwo(who, op, content string, n int, meanwhile func(), heade
 	}
 	r.Header.Set("Expect", "100-continue") // the client sends the body when the gateway reads it
 	if who != "" {
-		signer := s3gtest.Signer{AccessKey: who, Secret: w.signers[who].secret, NoRegion: strings.HasPrefix(path, "/minio/")}
+		signer := conformance.Signer{AccessKey: who, Secret: w.signers[who].secret, NoRegion: strings.HasPrefix(path, "/minio/")}
 		signer.Header(r, "UNSIGNED-PAYLOAD")
 	}
 	status := make(chan int)

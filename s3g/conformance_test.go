@@ -13,11 +13,11 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // update writes the page: go test ./s3g -run TestCompatibilityPage -update
@@ -46,9 +46,9 @@ func TestCompatibilityPage(t *testing.T) {
 	var page bytes.Buffer
 	tmpl := template.Must(template.New("").Funcs(template.FuncMap{"lines": lines, "lower": strings.ToLower}).Parse(compatibilityText))
 	have, empty, lack := operations()
-	chapters, differences := chapters(s3gtest.Cases())
+	chapters, differences := chapters(conformance.Cases())
 	err := tmpl.Execute(&page, map[string]any{
-		"Have": have, "Empty": empty, "Lack": lack, "Chapters": chapters, "Differences": differences, "Cases": len(s3gtest.Cases()),
+		"Have": have, "Empty": empty, "Lack": lack, "Chapters": chapters, "Differences": differences, "Cases": len(conformance.Cases()),
 		"Refused": request.UnimplementedHeaders, "Ignored": s3g.IgnoredHeaders,
 	})
 	if err != nil {
@@ -107,7 +107,7 @@ func operations() (have, empty, lack []string) {
 	return have, empty, lack
 }
 
-func chapters(cases []*s3gtest.Case) (groups []chapter, differences []difference) {
+func chapters(cases []*conformance.Case) (groups []chapter, differences []difference) {
 	ops := map[string]bool{}
 	for _, c := range cases {
 		at := slices.IndexFunc(groups, func(g chapter) bool { return g.Group == c.Group() })
@@ -117,10 +117,10 @@ func chapters(cases []*s3gtest.Case) (groups []chapter, differences []difference
 		}
 		g := &groups[at]
 		g.Cases++
-		if c.Modes&s3gtest.Open != 0 {
+		if c.Modes&conformance.Open != 0 {
 			g.Open++
 		}
-		if c.Modes&s3gtest.Secure != 0 {
+		if c.Modes&conformance.Secure != 0 {
 			g.Secure++
 		}
 		if op := c.Group() + "/" + c.Operation(); !ops[op] {
@@ -158,34 +158,34 @@ func serve(t testing.TB, change func(*s3g.Config)) (*store, string) {
 	return store, srv.URL
 }
 
-// conformance starts a store for the conformance cases: one process, with a lifecycle
+// runConformance starts a store for the conformance cases: one process, with a lifecycle
 // day of a second.
-func conformance(t *testing.T, options ...ozonetest.Option) (*ozonetest.Cluster, s3gtest.Target) {
+func runConformance(t *testing.T, options ...ozonetest.Option) (*ozonetest.Cluster, conformance.Target) {
 	t.Helper()
 	c := ozonetest.Start(t, append(options, ozonetest.Set("ozone.lifecycle.debug.day", "1s"))...)
-	return c, s3gtest.Target{URL: c.Endpoint(), Has: s3gtest.InProcess | s3gtest.EncryptionKey}
+	return c, conformance.Target{URL: c.Endpoint(), Has: conformance.InProcess | conformance.EncryptionKey}
 }
 
 // In open mode with signatures, and with the settings that follow Ozone instead of AWS.
 func TestConformance(t *testing.T) {
 	testenv.WithoutRace(t) // TestConformanceSecure sends the same requests
-	_, tg := conformance(t, ozonetest.Set("ozone.s3g.bucket.recreate.conflict", "true"),
+	_, tg := runConformance(t, ozonetest.Set("ozone.s3g.bucket.recreate.conflict", "true"),
 		ozonetest.Set("mini.s3g.bucket.delete.uploads", "false"))
 	tg.AccessKey, tg.SecretKey, tg.RecreateConflict, tg.UploadsKeepBucket = "thisisakey", "anything", true, true
-	s3gtest.Run(t, tg)
+	conformance.Run(t, tg)
 }
 
 func TestConformanceAnonymous(t *testing.T) {
 	testenv.WithoutRace(t) // TestConformanceSecure sends the same requests
 	_, url := serve(t, nil)
-	s3gtest.Run(t, s3gtest.Target{URL: url})
+	conformance.Run(t, conformance.Target{URL: url})
 }
 
 // In secure mode with two users.
 func TestConformanceSecure(t *testing.T) {
-	c, tg := conformance(t, ozonetest.Secure())
+	c, tg := runConformance(t, ozonetest.Secure())
 	tg.Secure = true
 	tg.AccessKey, tg.SecretKey = "alice", c.Secret(t, "alice")
-	tg.Other = s3gtest.User{AccessKey: "bob", SecretKey: c.Secret(t, "bob")}
-	s3gtest.Run(t, tg)
+	tg.Other = conformance.User{AccessKey: "bob", SecretKey: c.Secret(t, "bob")}
+	conformance.Run(t, tg)
 }

@@ -22,14 +22,14 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend/forwarded"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // ask sends a request and returns status, header and body.
@@ -331,7 +331,7 @@ func TestFromConf(t *testing.T) {
 // signatures, bucket names, policies, locations and the log. Those of other clients are ignored.
 func TestTrustedProxy(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
-	alice := s3gtest.Signer{AccessKey: "alice", Secret: cluster.Secret(t, "alice")}
+	alice := conformance.Signer{AccessKey: "alice", Secret: cluster.Secret(t, "alice")}
 	var log syncBuffer
 	gateway := func(trusted ...string) string {
 		cfg := s3g.DefaultConfig()

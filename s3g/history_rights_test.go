@@ -10,9 +10,9 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // attach gives a user a built-in policy. The user must not have sent a request yet, because the gateway has caches.
@@ -170,7 +170,7 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 	w := newTown(t)
 	api := &world{url: w.url, client: http.DefaultClient}
 	admin := w.clerk("*")
-	as := s3gtest.Signer{AccessKey: admin, Secret: w.signers[admin].secret}
+	as := conformance.Signer{AccessKey: admin, Secret: w.signers[admin].secret}
 	api.done(t, as, "CreateRole", "RoleName", "app", "AssumeRolePolicyDocument",
 		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"`+accountARN+`"},"Action":"sts:AssumeRole"}}`)
 	api.done(t, as, "PutRolePolicy", "RoleName", "app", "PolicyName", "all", "PolicyDocument", iamPolicy("Allow", "s3:*"))
@@ -180,7 +180,7 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 	for _, name := range []string{"one", "two"} {
 		session := api.credentials(t, as, "sts", "AssumeRole", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/app", "RoleSessionName", name)
 		r, _ := http.NewRequestWithContext(t.Context(), "DELETE", w.url+"/office/"+name, nil)
-		session.Header(r, s3gtest.SHA256(""))
+		session.Header(r, conformance.SHA256(""))
 		if status, _, body := api.send(t, r); status != 204 {
 			t.Fatal(status, body)
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 )
 
 // snapshot creates a snapshot of "bucket".
@@ -280,7 +280,7 @@ func TestPresignedURLsInThePast(t *testing.T) {
 	w.ok("alice", "PUT /bucket/open", "new")
 	w.ok("alice", "PUT /bucket?policy", policyOf("Allow bob GetObject,PutObject /*", "Deny bob GetObjectVersion /private"))
 	w.historian("bob")
-	bob := s3gtest.Signer{AccessKey: "bob", Secret: w.signers["bob"].secret}
+	bob := conformance.Signer{AccessKey: "bob", Secret: w.signers["bob"].secret}
 	for name, presign := range map[string]func(*http.Request){
 		"version 4": func(r *http.Request) { bob.Presign(r, "600") },
 		"version 2": func(r *http.Request) { bob.PresignV2(r, time.Now().Add(time.Hour)) },

@@ -18,17 +18,17 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // query sends a request to IAM or STS. The form is "Action NAME VALUE NAME VALUE …".
-func (w *world) query(t *testing.T, s s3gtest.Signer, service string, form ...string) (status int, code, body string) {
+func (w *world) query(t *testing.T, s conformance.Signer, service string, form ...string) (status int, code, body string) {
 	t.Helper()
 	values := url.Values{"Action": {form[0]}, "Version": {"2010-05-08"}}
 	for i := 1; i < len(form); i += 2 {
@@ -42,19 +42,19 @@ func (w *world) query(t *testing.T, s s3gtest.Signer, service string, form ...st
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
 	if s.AccessKey != "" {
 		s.Service = service
-		s.Header(r, s3gtest.SHA256(content))
+		s.Header(r, conformance.SHA256(content))
 	}
 	return w.send(t, r)
 }
 
 // credentials returns those in the response of a query that must succeed.
-func (w *world) credentials(t *testing.T, s s3gtest.Signer, service string, form ...string) s3gtest.Signer {
+func (w *world) credentials(t *testing.T, s conformance.Signer, service string, form ...string) conformance.Signer {
 	t.Helper()
 	status, _, body := w.query(t, s, service, form...)
 	if status != 200 {
 		t.Fatalf("%v: %d %s", form, status, body)
 	}
-	return s3gtest.Signer{
+	return conformance.Signer{
 		AccessKey: between(body, "<AccessKeyId>", "</AccessKeyId>"), Secret: between(body, "<SecretAccessKey>", "</SecretAccessKey>"),
 		Token: between(body, "<SessionToken>", "</SessionToken>"),
 	}
@@ -77,7 +77,7 @@ func iamPolicy(effect, action string) string {
 const administratorAccess = "arn:aws:iam::aws:policy/AdministratorAccess"
 
 // administrator creates a user of IAM that may do everything.
-func (w *world) administrator(t *testing.T) s3gtest.Signer {
+func (w *world) administrator(t *testing.T) conformance.Signer {
 	t.Helper()
 	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
 	if _, err := dir.CreateUser(t.Context(), iam.Identity{Name: "admin"}); err != nil {
@@ -86,7 +86,7 @@ func (w *world) administrator(t *testing.T) s3gtest.Signer {
 	if err := dir.AttachPolicies(t.Context(), iam.User, "admin", administratorAccess); err != nil {
 		t.Fatal(err)
 	}
-	return s3gtest.Signer{AccessKey: "admin", Secret: w.cluster.Secret(t, "admin")}
+	return conformance.Signer{AccessKey: "admin", Secret: w.cluster.Secret(t, "admin")}
 }
 
 // identities are users, groups, roles and sessions of IAM, with what they get for alice's bucket.
@@ -100,11 +100,11 @@ func (w *world) identities(t *testing.T) []credential {
 			t.Fatalf("%v: %d %s", form, status, body)
 		}
 	}
-	user := func(name string) s3gtest.Signer {
+	user := func(name string) conformance.Signer {
 		do("CreateUser", "UserName", name)
 		return w.credentials(t, root, "iam", "CreateAccessKey", "UserName", name)
 	}
-	role := func(name string, more ...string) s3gtest.Signer {
+	role := func(name string, more ...string) conformance.Signer {
 		do("CreateRole", "RoleName", name, "AssumeRolePolicyDocument",
 			`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"`+identity.AccountID+`"},"Action":"sts:AssumeRole"}}`)
 		if name != "powerless" {
@@ -141,7 +141,7 @@ func (w *world) identities(t *testing.T) []credential {
 	deleted := role("deleted")
 	do("DetachRolePolicy", "RoleName", "deleted", "PolicyArn", admin)
 	do("DeleteRole", "RoleName", "deleted")
-	alice := s3gtest.Signer{AccessKey: "alice", Secret: w.alice}
+	alice := conformance.Signer{AccessKey: "alice", Secret: w.alice}
 	own := w.credentials(t, alice, "sts", "AssumeRole", "Policy", iamPolicy("Allow", "iam:*"))
 	same := w.credentials(t, member, "sts", "GetSessionToken")
 	escaped := w.credentials(t, restricted, "sts", "GetSessionToken")
@@ -154,7 +154,7 @@ func (w *world) identities(t *testing.T) []credential {
 	var list []credential
 	for _, c := range []struct {
 		name   string
-		signer s3gtest.Signer
+		signer conformance.Signer
 		want   string
 	}{
 		{"user without policies", nothing, no}, {"user with a boundary", bounded, no}, {"user with a Deny", denied, no},
@@ -166,7 +166,7 @@ func (w *world) identities(t *testing.T) []credential {
 		{"session of a deleted role", deleted, "400 InvalidToken"}, {"token of another session", other, "400 InvalidToken"},
 		{"changed token", tampered, "400 InvalidToken"}, {"session without its token", without, "403 InvalidAccessKeyId"},
 	} {
-		list = append(list, credential{name: c.name, iam: true, header: c.want, query: c.want, change: func(s *s3gtest.Signer, _ *world) { *s = c.signer }})
+		list = append(list, credential{name: c.name, iam: true, header: c.want, query: c.want, change: func(s *conformance.Signer, _ *world) { *s = c.signer }})
 	}
 	return list
 }
@@ -174,20 +174,20 @@ func (w *world) identities(t *testing.T) []credential {
 // The query API checks signatures like S3, with the codes of IAM.
 func TestQueryCredentials(t *testing.T) {
 	w := newWorld(t)
-	alice := s3gtest.Signer{AccessKey: "alice", Secret: w.alice}
+	alice := conformance.Signer{AccessKey: "alice", Secret: w.alice}
 	for name, tc := range map[string]struct {
-		change  func(s *s3gtest.Signer)
+		change  func(s *conformance.Signer)
 		service string
 		want    string
 	}{
-		"valid":            {func(*s3gtest.Signer) {}, "sts", ""},
-		"no region":        {func(s *s3gtest.Signer) { s.NoRegion = true }, "sts", ""},
-		"anonymous":        {func(s *s3gtest.Signer) { s.AccessKey = "" }, "sts", "MissingAuthenticationToken"},
-		"wrong secret":     {func(s *s3gtest.Signer) { s.Secret += "x" }, "sts", "SignatureDoesNotMatch"},
-		"unknown key":      {func(s *s3gtest.Signer) { s.AccessKey = "unknown-user" }, "iam", "InvalidClientTokenId"},
-		"old":              {func(s *s3gtest.Signer) { s.Time = time.Now().Add(-time.Hour) }, "sts", "SignatureDoesNotMatch"},
-		"bad token":        {func(s *s3gtest.Signer) { s.Token = "bad" }, "sts", "InvalidClientTokenId"},
-		"signature for S3": {func(*s3gtest.Signer) {}, "s3", "MethodNotAllowed"},
+		"valid":            {func(*conformance.Signer) {}, "sts", ""},
+		"no region":        {func(s *conformance.Signer) { s.NoRegion = true }, "sts", ""},
+		"anonymous":        {func(s *conformance.Signer) { s.AccessKey = "" }, "sts", "MissingAuthenticationToken"},
+		"wrong secret":     {func(s *conformance.Signer) { s.Secret += "x" }, "sts", "SignatureDoesNotMatch"},
+		"unknown key":      {func(s *conformance.Signer) { s.AccessKey = "unknown-user" }, "iam", "InvalidClientTokenId"},
+		"old":              {func(s *conformance.Signer) { s.Time = time.Now().Add(-time.Hour) }, "sts", "SignatureDoesNotMatch"},
+		"bad token":        {func(s *conformance.Signer) { s.Token = "bad" }, "sts", "InvalidClientTokenId"},
+		"signature for S3": {func(*conformance.Signer) {}, "s3", "MethodNotAllowed"},
 	} {
 		s := alice
 		tc.change(&s)
@@ -206,7 +206,7 @@ func TestQueryCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	alice.Service = "sts"
-	alice.Header(r, s3gtest.SHA256("Action=GetCallerIdentity"))
+	alice.Header(r, conformance.SHA256("Action=GetCallerIdentity"))
 	if status, code, body := w.send(t, r); status != 403 && status != 400 || code != "SignatureDoesNotMatch" {
 		t.Errorf("another body: %d %s", status, body)
 	}
@@ -216,7 +216,7 @@ func TestQueryCredentials(t *testing.T) {
 func TestPoliciesOfMinIO(t *testing.T) {
 	w := newWorld(t)
 	admin := w.administrator(t)
-	user := func(policy string) s3gtest.Signer {
+	user := func(policy string) conformance.Signer {
 		for _, form := range [][]string{{"CreateUser"}, {"AttachUserPolicy", "PolicyArn", "arn:aws:iam::aws:policy/" + policy}} {
 			if status, _, body := w.query(t, admin, "iam", append(form, "UserName", policy)...); status != 200 {
 				t.Fatalf("%s: %d %s", form[0], status, body)
@@ -226,7 +226,7 @@ func TestPoliciesOfMinIO(t *testing.T) {
 	}
 	reader, writer := user("readonly"), user("writeonly")
 	for _, tc := range []struct {
-		who          s3gtest.Signer
+		who          conformance.Signer
 		method, path string
 		want         int
 	}{
@@ -251,14 +251,14 @@ func TestPoliciesOfMinIO(t *testing.T) {
 // Users that were created with "ozone s3" may manage their own access keys. Users of IAM need a policy.
 func TestOwnAccessKeys(t *testing.T) {
 	w := newWorld(t)
-	admin, alice := w.administrator(t), s3gtest.Signer{AccessKey: "alice", Secret: w.alice}
-	denied := func(s s3gtest.Signer, form ...string) {
+	admin, alice := w.administrator(t), conformance.Signer{AccessKey: "alice", Secret: w.alice}
+	denied := func(s conformance.Signer, form ...string) {
 		t.Helper()
 		if status, code, body := w.query(t, s, "iam", form...); status != 403 || code != "AccessDenied" {
 			t.Errorf("%v: %d %s", form, status, body)
 		}
 	}
-	ok := func(s s3gtest.Signer, form ...string) string {
+	ok := func(s conformance.Signer, form ...string) string {
 		t.Helper()
 		status, _, body := w.query(t, s, "iam", form...)
 		if status != 200 {
@@ -390,7 +390,7 @@ func TestRenamedUsers(t *testing.T) {
 	}
 	helper := w.credentials(t, admin, "iam", "CreateAccessKey", "UserName", "helper")
 	for _, c := range []struct {
-		signer s3gtest.Signer
+		signer conformance.Signer
 		want   int
 		form   []string
 	}{
@@ -413,12 +413,12 @@ func TestStreamsEndWithTheirPermission(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	streams := map[string]io.Reader{}
-	follow := func(name string, s s3gtest.Signer, path string) {
+	follow := func(name string, s conformance.Signer, path string) {
 		r, err := http.NewRequestWithContext(ctx, "GET", w.url+path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Header(r, s3gtest.SHA256(""))
+		s.Header(r, conformance.SHA256(""))
 		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
@@ -431,7 +431,7 @@ func TestStreamsEndWithTheirPermission(t *testing.T) {
 	const events = "/alices?events=s3:ObjectCreated:*&ping=1"
 	follow("events without the policy", w.user(t, admin, "watcher", "s3:*"), events)
 	w.user(t, admin, "leaky", "*")
-	leaked := s3gtest.Signer{AccessKey: "leaky", Secret: w.cluster.Secret(t, "leaky"), NoRegion: true}
+	leaked := conformance.Signer{AccessKey: "leaky", Secret: w.cluster.Secret(t, "leaky"), NoRegion: true}
 	follow("events with a replaced secret", leaked, events)
 	follow("requests with a replaced secret", leaked, "/minio/admin/v3/trace")
 	guest := w.user(t, admin, "guest", "s3:*")
@@ -542,13 +542,13 @@ func BenchmarkIdentities(b *testing.B) {
 		b.Fatal(err)
 	}
 	body := strings.Repeat("x", 4096)
-	do := func(s s3gtest.Signer, method, path, body string) string {
+	do := func(s conformance.Signer, method, path, body string) string {
 		r := httptest.NewRequest(method, path, strings.NewReader(body))
 		if path == "/" {
 			s.Service = "sts"
 			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		}
-		s.Header(r, s3gtest.SHA256(body))
+		s.Header(r, conformance.SHA256(body))
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
 		if w.Code != http.StatusOK {
@@ -556,9 +556,9 @@ func BenchmarkIdentities(b *testing.B) {
 		}
 		return w.Body.String()
 	}
-	users := map[string]s3gtest.Signer{}
+	users := map[string]conformance.Signer{}
 	for _, name := range []string{"alice", "member"} {
-		users[name] = s3gtest.Signer{AccessKey: name, Secret: cluster.Secret(b, name)}
+		users[name] = conformance.Signer{AccessKey: name, Secret: cluster.Secret(b, name)}
 		do(users[name], "PUT", "/of-"+name, "")
 	}
 	limited, err := cluster.Client().GetBucket(b.Context(), client.S3Bucket("of-member"), "")
@@ -572,7 +572,7 @@ func BenchmarkIdentities(b *testing.B) {
 		}
 	}
 	answer := do(users["member"], "POST", "/", "Action=GetSessionToken")
-	session := s3gtest.Signer{
+	session := conformance.Signer{
 		AccessKey: between(answer, "<AccessKeyId>", "</AccessKeyId>"), Secret: between(answer, "<SecretAccessKey>", "</SecretAccessKey>"),
 		Token: between(answer, "<SessionToken>", "</SessionToken>"),
 	}
@@ -583,7 +583,7 @@ func BenchmarkIdentities(b *testing.B) {
 		}
 		for _, c := range []struct {
 			name, path string
-			signer     s3gtest.Signer
+			signer     conformance.Signer
 		}{{"plain", "/of-alice/k", users["alice"]}, {"policies", "/of-member/k", users["member"]}, {"session", "/of-member/k", session}} {
 			b.Run(method+"/"+c.name, func(b *testing.B) {
 				before := processorTime(b)
@@ -655,7 +655,7 @@ func TestRootUserKeepsItsName(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		s3gtest.Signer{AccessKey: helper, Secret: w.signers[helper].secret, Service: "iam"}.Header(r, s3gtest.SHA256(form+"&Version=2010-05-08"))
+		conformance.Signer{AccessKey: helper, Secret: w.signers[helper].secret, Service: "iam"}.Header(r, conformance.SHA256(form+"&Version=2010-05-08"))
 		if status, code, body := answer(t, r); status/100 != 4 || code == "AccessDenied" {
 			t.Errorf("%s: %d %s", form, status, body)
 		}

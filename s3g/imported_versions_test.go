@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 )
 
 // replicaOf returns the headers of a copy with that date, and others.
@@ -43,7 +43,7 @@ func TestReplicaPermissions(t *testing.T) {
 func TestReplicaHeadersAreSigned(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
-	alice := s3gtest.Signer{AccessKey: "alice", Secret: w.signers["alice"].secret}
+	alice := conformance.Signer{AccessKey: "alice", Secret: w.signers["alice"].secret}
 	for name, presign := range map[string]func(*http.Request){
 		"version 4": func(r *http.Request) { alice.Presign(r, "60") },
 		"version 2": func(r *http.Request) { alice.PresignV2(r, time.Now().Add(time.Minute)) },

@@ -8,11 +8,11 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 )
 
 // scrapeToken returns the token that "mc admin prometheus generate" prints for s.
-func scrapeToken(t *testing.T, s s3gtest.Signer, method jwt.SigningMethod, issuer string, valid time.Duration) string {
+func scrapeToken(t *testing.T, s conformance.Signer, method jwt.SigningMethod, issuer string, valid time.Duration) string {
 	t.Helper()
 	claims := jwt.RegisteredClaims{Subject: s.AccessKey, Issuer: issuer, ExpiresAt: jwt.NewNumericDate(time.Now().Add(valid))}
 	token, err := jwt.NewWithClaims(method, claims).SignedString([]byte(s.Secret))
@@ -26,9 +26,9 @@ func scrapeToken(t *testing.T, s s3gtest.Signer, method jwt.SigningMethod, issue
 func TestMetricsPage(t *testing.T) {
 	w := newWorld(t)
 	admin := w.administrator(t)
-	alice, wrong := s3gtest.Signer{AccessKey: "alice", Secret: w.alice}, admin
+	alice, wrong := conformance.Signer{AccessKey: "alice", Secret: w.alice}, admin
 	wrong.Secret += "x"
-	token := func(s s3gtest.Signer) string {
+	token := func(s conformance.Signer) string {
 		return scrapeToken(t, s, jwt.SigningMethodHS512, "prometheus", time.Hour)
 	}
 	get := func(path, token string) (int, string) {
@@ -51,7 +51,7 @@ func TestMetricsPage(t *testing.T) {
 	}
 	for name, token := range map[string]string{
 		"no token": "", "not a token": "x", "wrong secret": token(wrong), "user without the permission": token(alice),
-		"unknown user":      token(s3gtest.Signer{AccessKey: "unknown", Secret: "secret"}),
+		"unknown user":      token(conformance.Signer{AccessKey: "unknown", Secret: "secret"}),
 		"expired":           scrapeToken(t, admin, jwt.SigningMethodHS512, "prometheus", -time.Hour),
 		"another issuer":    scrapeToken(t, admin, jwt.SigningMethodHS512, "other", time.Hour),
 		"another algorithm": scrapeToken(t, admin, jwt.SigningMethodHS256, "prometheus", time.Hour),

@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // accountARN is the ARN of the account.
 const accountARN = "arn:aws:iam::" + identity.AccountID + ":root"
 
 // user creates a user of IAM with a policy that allows these actions.
-func (w *world) user(t *testing.T, admin s3gtest.Signer, name, actions string) s3gtest.Signer {
+func (w *world) user(t *testing.T, admin conformance.Signer, name, actions string) conformance.Signer {
 	t.Helper()
 	w.done(t, admin, "CreateUser", "UserName", name)
 	w.done(t, admin, "PutUserPolicy", "UserName", name, "PolicyName", "p", "PolicyDocument", iamPolicy("Allow", actions))
@@ -26,7 +26,7 @@ func (w *world) user(t *testing.T, admin s3gtest.Signer, name, actions string) s
 }
 
 // done sends a request to IAM that must succeed.
-func (w *world) done(t *testing.T, s s3gtest.Signer, form ...string) {
+func (w *world) done(t *testing.T, s conformance.Signer, form ...string) {
 	t.Helper()
 	if status, _, body := w.query(t, s, "iam", form...); status != 200 {
 		t.Fatalf("%v: %d %s", form, status, body)
@@ -34,7 +34,7 @@ func (w *world) done(t *testing.T, s s3gtest.Signer, form ...string) {
 }
 
 // reads checks whether the caller may read alice's object.
-func (w *world) reads(t *testing.T, name string, s s3gtest.Signer, want bool) {
+func (w *world) reads(t *testing.T, name string, s conformance.Signer, want bool) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), "GET", w.url+"/alices/key", nil)
 	if err != nil {
@@ -88,7 +88,7 @@ func TestLimitsOfNamedUsers(t *testing.T) {
 		w.reads(t, "a session with a policy, "+principal, session, false)
 		w.reads(t, "an access key with a policy, "+principal, key, false)
 	}
-	for name, s := range map[string]s3gtest.Signer{"": ann, "a session with a policy": session, "an access key with a policy": key} {
+	for name, s := range map[string]conformance.Signer{"": ann, "a session with a policy": session, "an access key with a policy": key} {
 		status, code, body := w.query(t, s, "sts", "AssumeRole", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/power", "RoleSessionName", "test")
 		if (status == 200) != (name == "") {
 			t.Errorf("%s assumes a role that trusts the user: %d %s %s", name, status, code, body)
@@ -209,13 +209,13 @@ func TestRecreatedPrincipals(t *testing.T) {
 	}
 	ann := w.user(t, admin, "ann", "s3:ListAllMyBuckets")
 	w.done(t, admin, "CreateRole", "RoleName", "trusting", "AssumeRolePolicyDocument", trust(arn("user", "ann")))
-	assume := func(s s3gtest.Signer, want int) {
+	assume := func(s conformance.Signer, want int) {
 		t.Helper()
 		if status, _, body := w.query(t, s, "sts", "AssumeRole", "RoleArn", arn("role", "trusting"), "RoleSessionName", "test"); status != want {
 			t.Errorf("AssumeRole: %d %s", status, body)
 		}
 	}
-	again := func(key s3gtest.Signer) s3gtest.Signer {
+	again := func(key conformance.Signer) conformance.Signer {
 		t.Helper()
 		w.done(t, admin, "DeleteAccessKey", "UserName", "ann", "AccessKeyId", key.AccessKey)
 		w.done(t, admin, "DeleteUserPolicy", "UserName", "ann", "PolicyName", "p")
@@ -289,7 +289,7 @@ func TestCanonicalIDsOfUsers(t *testing.T) {
 func TestSessionsOfRecreatedRoles(t *testing.T) {
 	w := newWorld(t)
 	admin := w.administrator(t)
-	create := func() s3gtest.Signer {
+	create := func() conformance.Signer {
 		t.Helper()
 		w.done(t, admin, "CreateRole", "RoleName", "app", "AssumeRolePolicyDocument",
 			`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"`+accountARN+`"},"Action":"sts:AssumeRole"}}`)
@@ -317,8 +317,8 @@ func TestSecretsOfDeletedUsers(t *testing.T) {
 // A session has the condition keys of its user, also of one without a document. Otherwise it would escape a Deny.
 func TestConditionKeysOfSessions(t *testing.T) {
 	w := newWorld(t)
-	bob := s3gtest.Signer{AccessKey: "bob", Secret: w.bob}
-	sessions := map[string]s3gtest.Signer{
+	bob := conformance.Signer{AccessKey: "bob", Secret: w.bob}
+	sessions := map[string]conformance.Signer{
 		"GetSessionToken": w.credentials(t, bob, "sts", "GetSessionToken"),
 		"AssumeRole":      w.credentials(t, bob, "sts", "AssumeRole", "Policy", iamPolicy("Allow", "s3:*")),
 	}

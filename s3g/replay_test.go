@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // exchange is a recorded request with its response.
@@ -35,8 +35,8 @@ var changing = regexp.MustCompile(`\b(A[KS]IA|AIDA|AGPA|ANPA|AROA)[A-Z0-9]{16,17
 type player struct {
 	*testing.T
 	url   string
-	names map[string]string         // current ids by recorded id
-	keys  map[string]s3gtest.Signer // by recorded access key
+	names map[string]string             // current ids by recorded id
+	keys  map[string]conformance.Signer // by recorded access key
 }
 
 // Requests of Terraform and boto3, recorded on 2026-12-21, get the same responses as then. Terraform
@@ -50,9 +50,9 @@ func TestRecordedClients(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".jsonl"), func(t *testing.T) {
-			root := s3gtest.Signer{AccessKey: "ROOTACCESSKEYOFTESTS", Secret: "root-secret-of-tests"}
+			root := conformance.Signer{AccessKey: "ROOTACCESSKEYOFTESTS", Secret: "root-secret-of-tests"}
 			_, url, _ := serveSecure(t, func(cfg *s3g.Config) { cfg.RootAccessKey, cfg.RootSecretKey = root.AccessKey, root.Secret })
-			p := &player{t, url, map[string]string{}, map[string]s3gtest.Signer{root.AccessKey: root}}
+			p := &player{t, url, map[string]string{}, map[string]conformance.Signer{root.AccessKey: root}}
 			f, err := os.Open(file)
 			if err != nil {
 				t.Fatal(err)
@@ -95,7 +95,7 @@ func (p *player) play(n int, e *exchange) bool {
 	}
 	signer := p.keys[e.Key]
 	signer.Service = e.Service
-	signer.Header(r, s3gtest.SHA256(body))
+	signer.Header(r, conformance.SHA256(body))
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		p.Fatal(err)
@@ -115,7 +115,7 @@ func (p *player) play(n int, e *exchange) bool {
 		p.names[before[i]] = after[i]
 	}
 	if id := between(e.Answer, "<AccessKeyId>", "</AccessKeyId>"); strings.Contains(answer, "<SecretAccessKey>") {
-		p.keys[id] = s3gtest.Signer{
+		p.keys[id] = conformance.Signer{
 			AccessKey: between(answer, "<AccessKeyId>", "</AccessKeyId>"), Secret: between(answer, "<SecretAccessKey>", "</SecretAccessKey>"),
 			Token: between(answer, "<SessionToken>", "</SessionToken>"),
 		}

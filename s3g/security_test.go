@@ -13,9 +13,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
@@ -26,16 +26,16 @@ import (
 type signing struct {
 	name string
 	hash string // x-amz-content-sha256, "" for version 2 and presigned URLs
-	sign func(s s3gtest.Signer, r *http.Request)
+	sign func(s conformance.Signer, r *http.Request)
 	// presigned means that an old signature is reported as expired, not as a wrong clock.
 	presigned bool
 }
 
 func signings() []signing {
 	list := []signing{
-		{name: "v2 header", sign: func(s s3gtest.Signer, r *http.Request) { s.V2(r) }},
-		{name: "v4 presigned", presigned: true, sign: func(s s3gtest.Signer, r *http.Request) { s.Presign(r, "600") }},
-		{name: "v2 presigned", presigned: true, sign: func(s s3gtest.Signer, r *http.Request) {
+		{name: "v2 header", sign: func(s conformance.Signer, r *http.Request) { s.V2(r) }},
+		{name: "v4 presigned", presigned: true, sign: func(s conformance.Signer, r *http.Request) { s.Presign(r, "600") }},
+		{name: "v2 presigned", presigned: true, sign: func(s conformance.Signer, r *http.Request) {
 			until := time.Now().Add(10 * time.Minute)
 			if !s.Time.IsZero() {
 				until = s.Time.Add(10 * time.Minute)
@@ -53,7 +53,7 @@ func signings() []signing {
 type credential struct {
 	name string
 	// change modifies the signer of the owner; nil means that the request is not signed.
-	change func(s *s3gtest.Signer, w *world)
+	change func(s *conformance.Signer, w *world)
 	// header and query are the expected "status code" for a signature in the header and in a
 	// presigned URL. "" means any response that is not an error about the signature.
 	header, query string
@@ -62,13 +62,13 @@ type credential struct {
 
 func credentials() []credential {
 	return []credential{
-		{name: "owner", change: func(*s3gtest.Signer, *world) {}},
+		{name: "owner", change: func(*conformance.Signer, *world) {}},
 		{name: "anonymous", header: "403 AccessDenied", query: "403 AccessDenied"},
-		{name: "wrong secret", change: func(s *s3gtest.Signer, _ *world) { s.Secret += "x" }, header: "403 SignatureDoesNotMatch", query: "403 SignatureDoesNotMatch"},
-		{name: "unknown key", change: func(s *s3gtest.Signer, _ *world) { s.AccessKey = "unknown-user" }, header: "403 InvalidAccessKeyId", query: "403 InvalidAccessKeyId"},
-		{name: "old", change: func(s *s3gtest.Signer, _ *world) { s.Time = time.Now().Add(-time.Hour) }, header: "403 RequestTimeTooSkewed", query: "403 AccessDenied"},
-		{name: "from the future", change: func(s *s3gtest.Signer, _ *world) { s.Time = time.Now().Add(time.Hour) }, header: "403 RequestTimeTooSkewed", query: "403 AccessDenied"},
-		{name: "another user", change: func(s *s3gtest.Signer, w *world) { s.AccessKey, s.Secret = "bob", w.bob }, header: "403 AccessDenied", query: "403 AccessDenied"},
+		{name: "wrong secret", change: func(s *conformance.Signer, _ *world) { s.Secret += "x" }, header: "403 SignatureDoesNotMatch", query: "403 SignatureDoesNotMatch"},
+		{name: "unknown key", change: func(s *conformance.Signer, _ *world) { s.AccessKey = "unknown-user" }, header: "403 InvalidAccessKeyId", query: "403 InvalidAccessKeyId"},
+		{name: "old", change: func(s *conformance.Signer, _ *world) { s.Time = time.Now().Add(-time.Hour) }, header: "403 RequestTimeTooSkewed", query: "403 AccessDenied"},
+		{name: "from the future", change: func(s *conformance.Signer, _ *world) { s.Time = time.Now().Add(time.Hour) }, header: "403 RequestTimeTooSkewed", query: "403 AccessDenied"},
+		{name: "another user", change: func(s *conformance.Signer, w *world) { s.AccessKey, s.Secret = "bob", w.bob }, header: "403 AccessDenied", query: "403 AccessDenied"},
 	}
 }
 
@@ -118,7 +118,7 @@ func (w *world) must(t *testing.T, method, path, body string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s3gtest.Signer{AccessKey: "alice", Secret: w.alice}.Header(r, "UNSIGNED-PAYLOAD")
+	conformance.Signer{AccessKey: "alice", Secret: w.alice}.Header(r, "UNSIGNED-PAYLOAD")
 	status, _, got := w.send(t, r)
 	if status/100 != 2 {
 		t.Fatalf("%s %s: %d %s", method, path, status, got)
@@ -193,7 +193,7 @@ func (w *world) cell(t *testing.T, row s3g.Route, s signing, c credential, bucke
 	if row.Sub == "tagging" { // its document is read before the authorization, because policies can have conditions on the tags
 		content = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 	}
-	signer := s3gtest.Signer{AccessKey: "alice", Secret: w.alice}
+	signer := conformance.Signer{AccessKey: "alice", Secret: w.alice}
 	if c.change != nil {
 		c.change(&signer, w)
 	}
@@ -217,7 +217,7 @@ func (w *world) cell(t *testing.T, row s3g.Route, s signing, c credential, bucke
 		r := build(content)
 		hash := s.hash
 		if hash == "literal" {
-			hash = s3gtest.SHA256(content)
+			hash = conformance.SHA256(content)
 		}
 		signer.Header(r, hash)
 		return w.send(t, r)
@@ -229,7 +229,7 @@ func (w *world) cell(t *testing.T, row s3g.Route, s signing, c credential, bucke
 	trailer := ""
 	if strings.HasSuffix(s.hash, "TRAILER") {
 		header.Set("X-Amz-Trailer", "x-amz-checksum-crc32")
-		trailer = "x-amz-checksum-crc32:" + s3gtest.CRC32(content)
+		trailer = "x-amz-checksum-crc32:" + conformance.CRC32(content)
 	}
 	r := build("")
 	seed := signer.Header(r, s.hash)
@@ -293,7 +293,7 @@ func TestWebsitesAreAnonymous(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.Host = "alices.s3-website.localhost"; signed {
-			s3gtest.Signer{AccessKey: "alice", Secret: w.alice}.Header(r, "UNSIGNED-PAYLOAD")
+			conformance.Signer{AccessKey: "alice", Secret: w.alice}.Header(r, "UNSIGNED-PAYLOAD")
 		}
 		status, _, body := w.send(t, r)
 		return status, body

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // The holder of a stolen key must not be able to complete a request after the owner has revoked the key.
@@ -34,7 +34,7 @@ func TestSlowRequestNeedsItsRightsUntilTheEnd(t *testing.T) {
 	}
 	w.fails("alice", "GET /bucket/denied", "", 404, "NoSuchKey")
 	api := &world{url: w.url, client: http.DefaultClient}
-	root := s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	root := conformance.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
 	stolen := api.credentials(t, root, "iam", "CreateAccessKey", "UserName", clerk)
 	w.signers[stolen.AccessKey] = signer{stolen.AccessKey, stolen.Secret}
 	revoke := func() {
@@ -90,7 +90,7 @@ func TestSlowDocumentIsJudgedByThePresentRights(t *testing.T) {
 // dismiss takes all rights from a clerk, and lets the requests under way become old enough to be judged again.
 func (w *town) dismiss(clerk string) {
 	api := &world{url: w.url, client: http.DefaultClient}
-	root := s3gtest.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
+	root := conformance.Signer{AccessKey: "root", Secret: w.signers["root"].secret}
 	status, _, body := api.query(w.T, root, "iam", "DeleteUserPolicy", "UserName", clerk, "PolicyName", "rights")
 	if status != 200 {
 		w.Errorf("%d %s", status, body)
@@ -180,7 +180,7 @@ func TestRevokedCredentialsChangeNothingInIAM(t *testing.T) {
 		"removed policy":  func(user string) error { return change(user, func(u *iam.Identity) { u.Inline = nil }) },
 	} {
 		clerk := w.clerk("iam:*AccessKey*")
-		thief := s3gtest.Signer{AccessKey: clerk, Secret: w.signers[clerk].secret}
+		thief := conformance.Signer{AccessKey: clerk, Secret: w.signers[clerk].secret}
 		api.credentials(t, thief, "iam", "CreateAccessKey")
 		api.done(t, thief, "ListAccessKeys") // the gateway now has the credentials in its cache
 		if err := revoke(clerk); err != nil {

@@ -12,17 +12,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // providerARN returns the ARN of an identity provider.
-func providerARN(p *s3gtest.Provider) string {
+func providerARN(p *conformance.Provider) string {
 	return "arn:aws:iam::" + identity.AccountID + ":oidc-provider/" + strings.TrimPrefix(p.URL, "http://")
 }
 
 func TestWebIdentity(t *testing.T) {
-	w, p := newWorld(t), s3gtest.NewProvider(t)
+	w, p := newWorld(t), conformance.NewProvider(t)
 	admin := w.administrator(t)
 	name := strings.TrimPrefix(p.URL, "http://")
 	arn := providerARN(p)
@@ -39,10 +39,10 @@ func TestWebIdentity(t *testing.T) {
 		}
 	}
 	assume := func(token string) (int, string, string) {
-		return w.query(t, s3gtest.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", role, "RoleSessionName", "ci", "WebIdentityToken", token)
+		return w.query(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", role, "RoleSessionName", "ci", "WebIdentityToken", token)
 	}
 	valid := p.Token("k1", nil)
-	session := w.credentials(t, s3gtest.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", role, "RoleSessionName", "ci", "WebIdentityToken", valid+"\n")
+	session := w.credentials(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", role, "RoleSessionName", "ci", "WebIdentityToken", valid+"\n")
 	for path, want := range map[string]int{"/alices/key": 200, "/alices": 403} {
 		r, err := http.NewRequestWithContext(t.Context(), "GET", w.url+path, nil)
 		if err != nil {
@@ -54,9 +54,9 @@ func TestWebIdentity(t *testing.T) {
 		}
 	}
 	// Clients of MinIO name no role, and get the only one that the user can assume.
-	w.credentials(t, s3gtest.Signer{}, "", "AssumeRoleWithWebIdentity", "WebIdentityToken", valid)
+	w.credentials(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "WebIdentityToken", valid)
 	evil := p.Token("k1", map[string]any{"sub": "repo:evil/app:x"})
-	if _, code, body := w.query(t, s3gtest.Signer{}, "", "AssumeRoleWithWebIdentity", "WebIdentityToken", evil); code != "ValidationError" {
+	if _, code, body := w.query(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "WebIdentityToken", evil); code != "ValidationError" {
 		t.Errorf("without a role: %s", body)
 	}
 	now := time.Now().Unix()
@@ -88,7 +88,7 @@ func TestWebIdentity(t *testing.T) {
 // The tags of a session come from the provider's signed token, and not from the client. The audit log names the person
 // in the token, because the client chooses the name of the session.
 func TestWebIdentityIsSigned(t *testing.T) {
-	w, p := newWorld(t), s3gtest.NewProvider(t)
+	w, p := newWorld(t), conformance.NewProvider(t)
 	admin := w.administrator(t)
 	policy := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*","Condition":{"StringEquals":{"aws:PrincipalTag/team":"red"}}}}`
 	for _, form := range [][]string{
@@ -106,13 +106,13 @@ func TestWebIdentityIsSigned(t *testing.T) {
 		claims map[string]any
 		want   int
 	}{{signed, 200}, {nil, 403}} {
-		session := w.credentials(t, s3gtest.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/app",
+		session := w.credentials(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", "arn:aws:iam::"+identity.AccountID+":role/app",
 			"RoleSessionName", "director@example.com", "WebIdentityToken", p.Token("k1", tc.claims), "Tags.member.1.Key", "team", "Tags.member.1.Value", "red")
 		r, err := http.NewRequestWithContext(t.Context(), "GET", w.url+"/alices/key", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		session.Header(r, s3gtest.SHA256(""))
+		session.Header(r, conformance.SHA256(""))
 		if status, _, body := w.send(t, r); status != tc.want {
 			t.Errorf("claims %v: %d %s", tc.claims, status, body)
 		}
@@ -173,7 +173,7 @@ func TestCodesGoToTheProvider(t *testing.T) {
 
 // The console gets an identity token for the code of a provider, and the roles that the token can assume.
 func TestSignInPages(t *testing.T) {
-	w, p := newWorld(t), s3gtest.NewProvider(t)
+	w, p := newWorld(t), conformance.NewProvider(t)
 	admin, console := w.administrator(t), w.url+"/_console/"
 	p.Allow(console)
 	do := func(form ...string) {
@@ -241,7 +241,7 @@ func TestSignInPages(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &person); err != nil || person.Session != "ann@example.com" || len(person.Roles) != 1 || person.Roles[0].Name != "readers" {
 		t.Fatalf("%d %s", status, body)
 	}
-	w.credentials(t, s3gtest.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", person.Roles[0].ARN, "RoleSessionName", person.Session, "WebIdentityToken", person.Token)
+	w.credentials(t, conformance.Signer{}, "", "AssumeRoleWithWebIdentity", "RoleArn", person.Roles[0].ARN, "RoleSessionName", person.Session, "WebIdentityToken", person.Token)
 	if _, code, _ := redeem("Code", valid["Code"]); code != "InvalidIdentityToken" {
 		t.Errorf("the code is redeemed twice: %q", code)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/local/disks"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // changeTimeout bounds a change of the disks, which may have to wake all of them.

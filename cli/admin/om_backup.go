@@ -11,8 +11,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -47,10 +47,10 @@ func everyOM(s *cli.Session) (*omclient.Client, error) {
 }
 
 func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir string) error {
-	if _, err := backup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
+	if _, err := ombackup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "back up om's metadata")
 	}
-	from, atLeast, led := backup.Sources(ctx, oms.OMs())
+	from, atLeast, led := ombackup.Sources(ctx, oms.OMs())
 	if len(from) == 0 {
 		return ozerr.New(ozerr.Unavailable,
 			"no om answers: is one running, and is its address configured? (--om host:port names one)")
@@ -60,7 +60,7 @@ func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir str
 	}
 	var last error
 	for _, om := range from {
-		path, h, err := backup.Fetch(ctx, om, &ompb.GetBackup{AtLeast: atLeast}, dir, nil)
+		path, h, err := ombackup.Fetch(ctx, om, &ompb.GetBackup{AtLeast: atLeast}, dir, nil)
 		if err == nil {
 			return describeBackup(s, path, h)
 		}
@@ -69,7 +69,7 @@ func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir str
 	return ozerr.Wrap(ozerr.CodeOf(last), last, "back up om's metadata")
 }
 
-func describeBackup(s *cli.Session, path string, h backup.Header) error {
+func describeBackup(s *cli.Session, path string, h ombackup.Header) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
@@ -87,7 +87,7 @@ func refuseWithLeader(ctx context.Context, s *cli.Session, cluster string) error
 	if cluster != "" {
 		oms.Join(cluster)
 	}
-	_, _, led := backup.Sources(ctx, oms.OMs())
+	_, _, led := ombackup.Sources(ctx, oms.OMs())
 	if led && len(oms.OMs()) > 1 {
 		err = ozerr.New(ozerr.InvalidRequest, "the oms have a leader, so nothing is lost: "+
 			"start this om, with an empty directory if it cannot use this one")

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/conf"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
@@ -55,7 +55,7 @@ They keep all their blocks, also those that the backup does not know.
 }
 
 func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
-	path, h, skipped, err := backup.Find(from)
+	path, h, skipped, err := ombackup.Find(from)
 	if err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err, "find a backup")
 	}
@@ -65,7 +65,7 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 	if err := refuseWithLeader(ctx, s, h.Cluster); err != nil {
 		return err
 	}
-	h, stream, err := backup.Open(path)
+	h, stream, err := ombackup.Open(path)
 	if err != nil {
 		return err
 	}

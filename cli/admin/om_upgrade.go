@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -47,7 +47,7 @@ complete.
 const upgradeCheck = 2 * time.Second
 
 // awaitUpgrade returns when an om responds and none of those that respond is older than this program.
-func awaitUpgrade[S backup.Source](ctx context.Context, oms []S) error {
+func awaitUpgrade[S ombackup.Source](ctx context.Context, oms []S) error {
 	for {
 		current, older := 0, 0
 		for _, om := range oms {

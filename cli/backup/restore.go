@@ -25,8 +25,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
-	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 const restoreLong = `Prepare a new store from the newest restore point of a backup. This fetches only the metadata.

@@ -14,11 +14,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/local"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // bucketThreads is how many objects of a bucket are copied at a time.
@@ -42,7 +42,7 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 	if err != nil {
 		return err
 	}
-	trial, err := local.Start(ctx, local.Options{DataDir: dir, Conf: settings})
+	trial, err := standalone.Start(ctx, standalone.Options{DataDir: dir, Conf: settings})
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -72,11 +72,11 @@ func runOM(path string, t omTable, s *cli.Session) error {
 
 // unpack makes a database from the newest backup at path.
 func unpack(path, dir string) error {
-	file, _, _, err := backup.Find(path)
+	file, _, _, err := ombackup.Find(path)
 	if err != nil {
 		return err
 	}
-	_, stream, err := backup.Open(file)
+	_, stream, err := ombackup.Open(file)
 	if err != nil {
 		return err
 	}

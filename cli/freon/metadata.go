@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/cli/freon/load"
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // metadataLoad holds the flags of ommg.

@@ -1,4 +1,4 @@
-// Package local provides the commands of "ozone local". The cluster itself is in local.
+// Package local provides the commands of "ozone local". The cluster itself is in package standalone.
 package local
 
 import (
@@ -16,9 +16,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // NewCommand returns "ozone local".
@@ -31,13 +31,13 @@ func NewCommand(s *cli.Session) *cobra.Command {
 }
 
 type localOptions struct {
-	local.Options
+	standalone.Options
 	logLevel string
 	given    func(flag string) bool // whether the flag is on the command line
 }
 
 func newLocalRunCommand(s *cli.Session) *cobra.Command {
-	o := localOptions{Options: local.Options{DataDir: defaultDataDir(s.Home)}}
+	o := localOptions{Options: standalone.Options{DataDir: defaultDataDir(s.Home)}}
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run om, datanodes and the S3 gateway in this process",
@@ -109,7 +109,7 @@ func runLocal(ctx context.Context, s *cli.Session, o localOptions) error {
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
 			o.Traces = traces
 			began := time.Now()
-			cluster, err := local.Start(ctx, o.Options)
+			cluster, err := standalone.Start(ctx, o.Options)
 			if err != nil {
 				return nil, cli.StartError(err, "--s3g-port and --om-port choose other ports, 0 picks free ones",
 					"--data-dir names another, --ephemeral uses a temporary one")
@@ -121,7 +121,7 @@ func runLocal(ctx context.Context, s *cli.Session, o localOptions) error {
 
 // service is a cluster that prints when it is being closed.
 type service struct {
-	*local.Cluster
+	*standalone.Cluster
 	out io.Writer
 }
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/conf"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // TestLocalDefines checks that -D replaces the default of a flag, and that the flag overrides -D.
@@ -27,7 +27,7 @@ func TestLocalDefines(t *testing.T) {
 		{"om-port", 1, 77, 9862},
 	} {
 		o := localOptions{
-			Options: local.Options{Replication: 3, S3Port: 9878, OMPort: 9862},
+			Options: standalone.Options{Replication: 3, S3Port: 9878, OMPort: 9862},
 			given:   func(flag string) bool { return flag == test.given },
 		}
 		o.complete(c)
@@ -55,7 +55,7 @@ func TestLocalIgnoresOtherClusters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := localOptions{Options: local.Options{OMPort: 9862}, given: func(string) bool { return false }}
+	o := localOptions{Options: standalone.Options{OMPort: 9862}, given: func(string) bool { return false }}
 	if o.complete(c); o.OMPort != 9862 {
 		t.Errorf("om's port is %d, from the environment", o.OMPort)
 	}
@@ -66,7 +66,7 @@ func TestEphemeralDirectory(t *testing.T) {
 		ephemeral, given bool
 		want             string
 	}{{false, false, "/d"}, {false, true, "/d"}, {true, false, ""}, {true, true, "/d"}} {
-		o := localOptions{Options: local.Options{DataDir: "/d", Ephemeral: test.ephemeral}, given: func(string) bool { return test.given }}
+		o := localOptions{Options: standalone.Options{DataDir: "/d", Ephemeral: test.ephemeral}, given: func(string) bool { return test.given }}
 		if o.complete(conf.Default()); o.DataDir != test.want {
 			t.Errorf("%+v: %q", test, o.DataDir)
 		}
@@ -84,7 +84,7 @@ func TestShellHint(t *testing.T) {
 }
 
 func TestPrintReady(t *testing.T) {
-	c, err := local.Start(t.Context(), local.Options{Ephemeral: true, DataDir: t.TempDir()})
+	c, err := standalone.Start(t.Context(), standalone.Options{Ephemeral: true, DataDir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // newOMCommand returns the command that OMProcess runs.
@@ -16,7 +16,7 @@ func newOMCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use: "om", Short: "Run the om of a store with several disks", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if code := local.RunOM(s.Vars, s.Out, s.Err); code != daemon.ExitOK {
+			if code := standalone.RunOM(s.Vars, s.Out, s.Err); code != daemon.ExitOK {
 				return cli.ExitCode(code)
 			}
 			return nil
@@ -24,7 +24,7 @@ func newOMCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-// OMProcess returns the command for local.Options.OM.
+// OMProcess returns the command for standalone.Options.OM.
 func OMProcess(s *cli.Session) func() *exec.Cmd {
 	return func() *exec.Cmd {
 		self := "/proc/self/exe" // the same version, even after the program was replaced

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // printReady prints the addresses of the cluster and commands to try.
-func printReady(w io.Writer, c *local.Cluster, ephemeral bool, took time.Duration) {
+func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, took time.Duration) {
 	endpoint, om, data := cli.ForPeople(c.Endpoint()), cli.ForPeople(c.OMAddress()), strings.Join(c.Folders(), " ")
 	if ephemeral {
 		data += " (removed at the end)"

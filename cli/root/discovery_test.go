@@ -7,19 +7,19 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/conf"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // Commands find the stores of this machine and their admin keys without a setting.
 func TestRunningStore(t *testing.T) {
 	dirs := []string{filepath.Join(t.TempDir(), ".ozone")}
-	start := func(secure string) *local.Cluster {
+	start := func(secure string) *standalone.Cluster {
 		c := conf.Default()
 		if err := c.Set("ozone.security.enabled", secure, "test"); err != nil {
 			t.Fatal(err)
 		}
-		store, err := local.Start(t.Context(), local.Options{DataDir: t.TempDir(), Conf: c, Announce: dirs})
+		store, err := standalone.Start(t.Context(), standalone.Options{DataDir: t.TempDir(), Conf: c, Announce: dirs})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestRunningStore(t *testing.T) {
 		!strings.Contains(r.err, "--om "+secure.OMAddress()+" ("+secure.DataDir()+")") {
 		t.Errorf("with two stores: %s", r)
 	}
-	for store, found := range map[*local.Cluster]bool{secure: true, open: false} {
+	for store, found := range map[*standalone.Cluster]bool{secure: true, open: false} {
 		_, port, _ := strings.Cut(store.OMAddress(), ":")
 		for _, flag := range []string{"--om " + store.OMAddress(), "-D ozone.om.address=localhost:" + port} {
 			r := ozone("sh volume list " + flag)

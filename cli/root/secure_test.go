@@ -19,13 +19,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
-	"github.com/mini-ozone/mini-ozone/local"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // secureCluster is a secure store and the file with its admin key.
@@ -247,7 +247,7 @@ func TestPagesToken(t *testing.T) {
 	if err := settings.Set("ozone.security.enabled", "true", "test"); err != nil {
 		t.Fatal(err)
 	}
-	store, err := local.Start(t.Context(), local.Options{DataDir: dir, Conf: settings})
+	store, err := standalone.Start(t.Context(), standalone.Options{DataDir: dir, Conf: settings})
 	if err != nil {
 		t.Fatal(err)
 	}

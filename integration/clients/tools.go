@@ -103,13 +103,13 @@ func S3FS(t *testing.T, ep Endpoint) {
 }
 
 // Goofys mounts a bucket with goofys, if there is a binary ($GOOFYS or in PATH). There is no package of
-// it, so s3g/s3gtest always replays the requests that it sends.
+// it, so integration/conformance always replays the requests that it sends.
 func Goofys(t *testing.T, ep Endpoint) {
 	bin := os.Getenv("GOOFYS")
 	if bin == "" {
 		path, err := exec.LookPath("goofys")
 		if err != nil {
-			t.Skip("SKIPPED VISIBLY: no goofys binary ($GOOFYS or PATH); its request sequence is replayed by s3gtest")
+			t.Skip("SKIPPED VISIBLY: no goofys binary ($GOOFYS or PATH); its request sequence is replayed by conformance")
 		}
 		bin = path
 	}

@@ -21,13 +21,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/local/disks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 var writeIn = flag.String("faults.write-in", "", "internal: TestSuccessIsDurable is the watched program, in this folder")
@@ -214,7 +214,7 @@ func (w writer) backup() {
 }
 
 // spooled is an om that serves only backups.
-type spooled struct{ *backup.Spool }
+type spooled struct{ *ombackup.Spool }
 
 func (s spooled) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	part, err := s.Read(ctx, req.GetGetBackup(), 1)
@@ -222,13 +222,13 @@ func (s spooled) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 }
 
 func (w writer) omBackup() {
-	export := func(_ *ompb.GetBackup, write func(backup.Header, func(io.Writer) error) error) error {
-		return write(backup.Header{Cluster: "CID-A", Index: 1}, func(to io.Writer) error {
+	export := func(_ *ompb.GetBackup, write func(ombackup.Header, func(io.Writer) error) error) error {
+		return write(ombackup.Header{Cluster: "CID-A", Index: 1}, func(to io.Writer) error {
 			_, err := fmt.Fprint(to, "tables")
 			return err
 		})
 	}
-	om := spooled{backup.NewSpool(w.TempDir(), export, func() (uint64, error) { return 1 << 30, nil })}
-	_, _, err := backup.Fetch(w.Context(), om, &ompb.GetBackup{}, w.dir, nil)
+	om := spooled{ombackup.NewSpool(w.TempDir(), export, func() (uint64, error) { return 1 << 30, nil })}
+	_, _, err := ombackup.Fetch(w.Context(), om, &ompb.GetBackup{}, w.dir, nil)
 	w.promise(w.dir, err)
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/local/disks"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // machine is the disks of one server with their labels and their journal, in real folders. The test takes the place of

@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/client/omclient"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
@@ -107,11 +107,11 @@ func (c *cluster) backUp() (file string) {
 	c.t.Helper()
 	c.withOMs(func(all *omclient.Client) {
 		c.await("a backup is made", time.Minute, func() (err error) {
-			from, atLeast, led := backup.Sources(c.ctx(), all.OMs())
+			from, atLeast, led := ombackup.Sources(c.ctx(), all.OMs())
 			if !led {
 				return errors.New("no om leads")
 			}
-			file, _, err = backup.Fetch(c.ctx(), from[0], &ompb.GetBackup{AtLeast: atLeast}, c.newDir(), nil)
+			file, _, err = ombackup.Fetch(c.ctx(), from[0], &ompb.GetBackup{AtLeast: atLeast}, c.newDir(), nil)
 			return err
 		})
 	})
@@ -121,7 +121,7 @@ func (c *cluster) backUp() (file string) {
 // restore does what "ozone admin om restore" does, and returns the new directory.
 func (c *cluster) restore(file, id string) (dir string) {
 	c.t.Helper()
-	_, stream, err := backup.Open(file)
+	_, stream, err := ombackup.Open(file)
 	c.must(err)
 	dir = c.newDir()
 	c.must(errors.Join(raftnode.Restore(dir, id, stream, time.Now()), stream.Close()))
@@ -479,11 +479,11 @@ func TestBackupsAreAMinuteOld(t *testing.T) {
 			}
 		}
 		c.wipe(oms...)
-		bases, err := filepath.Glob(filepath.Join(c.root, "dn*", "om-backup", "*"+backup.Suffix))
+		bases, err := filepath.Glob(filepath.Join(c.root, "dn*", "om-backup", "*"+ombackup.Suffix))
 		if err != nil || len(bases) != 3 {
 			c.t.Fatalf("three datanodes should have one base each: %v, %v", bases, err)
 		}
-		file, _, _, err := backup.Find(filepath.Dir(bases[0]))
+		file, _, _, err := ombackup.Find(filepath.Dir(bases[0]))
 		c.must(err)
 		c.dirs["om2"] = c.restore(file, "om2")
 		c.start(oms...)
@@ -494,7 +494,7 @@ func TestBackupsAreAMinuteOld(t *testing.T) {
 
 		c.put("after the restore") // the old base is not continued with another history
 		time.Sleep(3 * time.Minute)
-		if _, h, _, err := backup.Find(filepath.Dir(bases[0])); err != nil || h.Recovery == 0 {
+		if _, h, _, err := ombackup.Find(filepath.Dir(bases[0])); err != nil || h.Recovery == 0 {
 			c.t.Errorf("the newest backup is %+v, %v", h, err)
 		}
 	})

@@ -21,13 +21,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 const (
@@ -39,7 +39,7 @@ const (
 type smallStore struct {
 	*cluster
 	http *http.Client
-	root s3gtest.Signer
+	root conformance.Signer
 }
 
 func withSmallStore(t *testing.T, test func(*smallStore)) { withStoreOf(t, smallDisk, test) }
@@ -50,7 +50,7 @@ func withStoreOf(t *testing.T, capacity int64, test func(*smallStore)) {
 		c := &cluster{t: t, net: simnet.New(), root: testenv.FastTempDir(t), began: time.Now(), oms: oms[:1],
 			dirs: map[string]string{}, running: map[string]*process{},
 			disks: map[string]*disk{"dn1": {files: vfstest.NewMem(capacity)}}}
-		s := &smallStore{cluster: c, root: s3gtest.Signer{AccessKey: "root", Secret: "root-secret"}}
+		s := &smallStore{cluster: c, root: conformance.Signer{AccessKey: "root", Secret: "root-secret"}}
 		keyFile := filepath.Join(c.root, "admin.key")
 		var err error
 		c.adminKey, _, err = keyfile.LoadOrCreate(keyFile)
@@ -95,7 +95,7 @@ func moment() string {
 }
 
 // do sends a request such as "PUT /bucket/key", and returns the status and the body.
-func (s *smallStore) do(who s3gtest.Signer, op, body string, header ...string) (int, string) {
+func (s *smallStore) do(who conformance.Signer, op, body string, header ...string) (int, string) {
 	s.t.Helper()
 	method, path, _ := strings.Cut(op, " ")
 	req, err := http.NewRequest(method, "http://s3g1:9878"+path, strings.NewReader(body))
@@ -115,7 +115,7 @@ func (s *smallStore) do(who s3gtest.Signer, op, body string, header ...string) (
 	return resp.StatusCode, string(content)
 }
 
-func (s *smallStore) ok(who s3gtest.Signer, op, body string, header ...string) string {
+func (s *smallStore) ok(who conformance.Signer, op, body string, header ...string) string {
 	s.t.Helper()
 	status, response := s.do(who, op, body, header...)
 	if status/100 != 2 {
@@ -137,17 +137,17 @@ func content(seed int) string {
 }
 
 // user returns the key of a new user who may perform an action on the buckets whose names begin with "data".
-func (s *smallStore) user(action string) s3gtest.Signer {
+func (s *smallStore) user(action string) conformance.Signer {
 	policy := `{"Statement":{"Effect":"Allow","Action":"` + action + `","Resource":"arn:aws:s3:::data*"}}`
 	_, err := iam.NewDirectory(s.admin, time.Now).CreateUser(s.ctx(), iam.Identity{Name: "app", Inline: map[string]string{"p": policy}})
 	s.must(err)
 	secret, err := s.admin.NewSecret(s.ctx(), "app")
 	s.must(err)
-	return s3gtest.Signer{AccessKey: "app", Secret: secret}
+	return conformance.Signer{AccessKey: "app", Secret: secret}
 }
 
 // fill writes to a bucket until the store refuses that.
-func (s *smallStore) fill(who s3gtest.Signer, bucket string) {
+func (s *smallStore) fill(who conformance.Signer, bucket string) {
 	s.t.Helper()
 	for i := 0; ; i++ {
 		status, body := s.do(who, fmt.Sprintf("PUT /%s/junk-%d", bucket, i), content(0))
@@ -161,7 +161,7 @@ func (s *smallStore) fill(who s3gtest.Signer, bucket string) {
 }
 
 // attack does all that it can to the objects of the bucket "data". Many of its requests are refused.
-func (s *smallStore) attack(thief s3gtest.Signer, objects int) {
+func (s *smallStore) attack(thief conformance.Signer, objects int) {
 	try := func(op, body string, header ...string) { s.do(thief, op, body, header...) }
 	try("PUT /data?ozone-history", `{"WindowSeconds":0}`)
 	try("PUT /data?ozone-history", `{"WindowSeconds":1,"Hourly":1}`)

@@ -13,11 +13,11 @@ const module = "github.com/mini-ozone/mini-ozone/"
 // layers lists the top-level folders from the bottom up. A package may import only its own folder and the folders of
 // lower layers. The datanode is above the client because it reads blocks from other datanodes.
 var layers = [][]string{
-	{"proto", "conf"},
+	{"proto"},
 	{"internal"},
 	{"om", "client"},
 	{"datanode", "s3g", "backup"},
-	{"local"},
+	{"standalone"},
 	{"ozonetest"},
 	{"cli"},
 	{"cmd", "integration", "release"},
@@ -37,7 +37,7 @@ var rules = []rule{
 		why: "the gateway's types are the client's plain structs"},
 	{from: []string{"om/fleet"}, to: []string{"om/membership", "om/blocks", "om/repair", "om/lifecycle", "om/events", "om/secrets", "om/raftnode"},
 		why: "the other parts of om build on the fleet"},
-	{from: []string{"om/check"}, to: []string{"om/...", "client/...", "datanode/...", "internal/crc32c", "internal/s3rules/...", "internal/backup"},
+	{from: []string{"om/check"}, to: []string{"om/...", "client/...", "datanode/...", "internal/crc32c", "internal/s3rules/...", "internal/ombackup"},
 		why: "the check shares no code with what it checks"},
 	{from: []string{"om/blocks"}, to: []string{"om/repair/...", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
 	{from: []string{"om/repair"}, to: []string{"om/blocks", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
@@ -50,16 +50,16 @@ var rules = []rule{
 	{from: []string{"s3g/buckets"}, to: []string{"s3g/objects", "s3g/console/..."}, why: "objects are in buckets"},
 	{from: []string{"s3g/objects"}, to: []string{"s3g/history", "s3g/console/..."},
 		direct: true, why: "GET and PUT need no optional parts"},
-	{from: []string{"conf", "datanode/vfs", "s3g/s3err", "internal/version", "internal/system/dirlock", "internal/crc32c"}, to: []string{"..."},
+	{from: []string{"internal/conf", "datanode/vfs", "s3g/s3err", "internal/version", "internal/system/dirlock", "internal/crc32c"}, to: []string{"..."},
 		why: "the lowest packages import nothing of ours"},
-	{from: []string{"s3g/sigv4", "s3g/s3xml"}, to: []string{"client/...", "conf", "internal/...", "proto/...", "s3g/payload/..."},
+	{from: []string{"s3g/sigv4", "s3g/s3xml"}, to: []string{"client/...", "internal/...", "proto/...", "s3g/payload/..."},
 		why: "parsers of S3's formats know only its errors"},
 }
 
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"backup":          {"cmd/s3g/main.go", "local/backup.go"},
+	"backup":          {"cmd/s3g/main.go", "standalone/backup.go"},
 	"cli/backup":      {"cli/root/root.go"},
 	"cli/minio":       {"cmd/ozone/main.go", "cli/root/root.go"},
 	"s3g/minio":       {"s3g/optional.go"},

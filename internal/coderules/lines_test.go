@@ -21,7 +21,7 @@ const maxColumns = 120
 func TestLines(t *testing.T) {
 	root := filepath.Join("..", "..")
 	list, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--", "*.go",
-		":!*_test.go", ":!*.pb.go", ":!integration", ":!s3g/s3gtest").Output()
+		":!*_test.go", ":!*.pb.go", ":!integration", ":!integration/conformance").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// Config of the allocation and deletion of blocks. conf/settings.go describes the settings.
+// Config of the allocation and deletion of blocks. internal/conf/settings.go describes the settings.
 type Config struct {
 	Replication int    `conf:"ozone.server.default.replication"`
 	MinReplicas int    `conf:"ozone.replication.min"` // see LeastReplicas

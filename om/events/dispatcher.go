@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -118,7 +118,7 @@ func forget(ctx context.Context, node *raftnode.Node, events []*ompb.EventInfo) 
 	return nil
 }
 
-// Config of the delivery of events. conf/settings.go describes the settings.
+// Config of the delivery of events. internal/conf/settings.go describes the settings.
 type Config struct {
 	Targets []string      `conf:"mini.om.notification.targets"` // see Open
 	Timeout time.Duration `conf:"mini.om.notification.timeout"`

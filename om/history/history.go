@@ -28,7 +28,7 @@ const (
 	bucketsPerStep, maxSteps = 1000, 30
 )
 
-// Config of the history. conf/settings.go describes the settings.
+// Config of the history. internal/conf/settings.go describes the settings.
 type Config struct {
 	Window time.Duration `conf:"mini.om.undo.window"`
 

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -30,7 +30,7 @@ const (
 	kind = "lifecycle"
 )
 
-// Config of the expiry of objects and uploads. conf/settings.go describes the settings.
+// Config of the expiry of objects and uploads. internal/conf/settings.go describes the settings.
 type Config struct {
 	Enabled  bool          `conf:"ozone.lifecycle.service.enabled"`
 	Interval time.Duration `conf:"ozone.lifecycle.service.interval"`

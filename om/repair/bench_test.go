@@ -161,7 +161,7 @@ func (f *simulatedFleet) benchmark(b *testing.B) {
 	b.Run("all", func(b *testing.B) { // as after a change of a datanode's health
 		defer reportCPU(b)()
 		for b.Loop() {
-			f.ledger = nil
+			f.resultCache = nil
 			f.runRound(b, f.cfg.Interval)
 		}
 	})

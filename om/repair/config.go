@@ -3,10 +3,10 @@ package repair
 import (
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// Config holds the settings for checks and repairs of replicas. conf/settings.go describes those that
+// Config holds the settings for checks and repairs of replicas. internal/conf/settings.go describes those that
 // have a key.
 type Config struct {
 	Replication int           `conf:"ozone.server.default.replication"` // for containers that specify none

@@ -26,7 +26,7 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 	away.power(true)
 	c.until("it is forgotten", func() bool { return c.log[id] == nil })
 	if c.pass(time.Minute); away.replicas[id] != nil || c.repl.UnknownContainers() != 0 || c.log[kept] == nil ||
-		c.repl.damage.check(id) != nil || c.repl.ledger.awake[id] {
+		c.repl.damage.check(id) != nil || c.repl.resultCache.dirty[id] {
 		t.Error(c.describe())
 	}
 }

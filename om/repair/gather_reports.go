@@ -18,7 +18,7 @@ type survey struct {
 	datanodes map[string]evaluation.Node
 	used      map[string]fleet.Status
 	ready     bool // each node has reported, or is dead
-	unsteady  bool // the container being assessed must not rest: it is doubtful, or depends on om's list or free space
+	unsteady  bool // the container being assessed stays dirty: it is doubtful, or depends on om's list or free space
 	// targets can take a replica; domains are their failure domains.
 	targets []fleet.Candidate
 	domains []fleet.FailureDomain

@@ -35,7 +35,7 @@ type copyCount struct {
 // datanodes that have reported since the question was asked. leastAcks is how many of three replicas a write needs.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
 	n := m.newCopyCount(fresh, leastAcks)
-	groups, others, err := n.restingCopies()
+	groups, others, err := n.cleanCopies()
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +70,12 @@ func (m *Manager) newCopyCount(fresh map[string]bool, leastAcks int) *copyCount 
 	return n
 }
 
-// restingCopies returns the copies of the containers whose members have agreed, and for which nothing has changed
+// cleanCopies returns the copies of the containers whose members have agreed, and for which nothing has changed
 // since. others holds the containers that the caller must look up; nil means all containers.
-func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bool, err error) {
+func (n *copyCount) cleanCopies() (groups []safety.Group, others map[uint64]bool, err error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
-	l := n.ledger
+	l := n.resultCache
 	if others, _, err = n.changes(l, n.view.Touched()); others == nil || err != nil {
 		return nil, nil, err
 	}
@@ -85,7 +85,7 @@ func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bo
 	for id := range n.incomplete {
 		others[id] = true
 	}
-	for id, r := range l.resting {
+	for id, r := range l.clean {
 		// If a member has not reported, look the container up, because none of its blocks may be in use any more.
 		away := slices.ContainsFunc(r.nodes, func(id string) bool { return !n.fresh[id] })
 		if !r.agreed || (away && len(others) < maxLookups) {
@@ -97,7 +97,7 @@ func (n *copyCount) restingCopies() (groups []safety.Group, others map[uint64]bo
 	return groups, others, nil
 }
 
-// maxLookups limits how many resting containers Copies looks up in the metadata. The rest are assumed to be in use.
+// maxLookups limits how many clean containers Copies looks up in the metadata. The rest are assumed to be in use.
 const maxLookups = 10_000
 
 // neededAndWanted returns how many members of a container are enough to read it, and how many it should have.

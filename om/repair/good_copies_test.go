@@ -39,7 +39,7 @@ func (c *cluster) goodCopies() (n int) {
 	return n
 }
 
-func restingReplicas(t *testing.T) *cluster {
+func cleanReplicas(t *testing.T) *cluster {
 	c := newCluster(t, "abc", 1)
 	c.setScheme("none")
 	c.write("THREE")
@@ -55,7 +55,7 @@ func TestIncompleteReplicaDoesNotCount(t *testing.T) {
 		"a new leader":             (*cluster).elect,
 		"a report of the datanode": func(c *cluster) { c.repl.ReportIncomplete(1) },
 	} {
-		c := restingReplicas(t)
+		c := cleanReplicas(t)
 		short := c.member(1, 0).replicas[1]
 		short.blocks &^= 2
 		for event(c); short.blocks != twelveBlocks; c.tick() {
@@ -68,7 +68,7 @@ func TestIncompleteReplicaDoesNotCount(t *testing.T) {
 }
 
 func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
-	c := restingReplicas(t)
+	c := cleanReplicas(t)
 	c.repl.ReportBadBlock(c.member(1, 0).node.Id, &commonpb.BlockID{Container: 1, Local: 1})
 	waiting := c.goodCopies()
 	if err := c.repl.round(t.Context(), c.now); err != nil || waiting != 2 || c.goodCopies() != 2 {
@@ -78,7 +78,7 @@ func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
 }
 
 func TestDeletionsRaiseNoDoubt(t *testing.T) {
-	c := restingReplicas(t)
+	c := cleanReplicas(t)
 	c.listed[1] &^= 2
 	if c.member(1, 0).replicas[1].blocks &^= 2; c.goodCopies() != 3 {
 		t.Error(c.copies())
@@ -95,7 +95,7 @@ func TestOpenContainerWithTooFewMembers(t *testing.T) {
 }
 
 func TestManyBadBlocksAreAllRemembered(t *testing.T) {
-	c := restingReplicas(t)
+	c := cleanReplicas(t)
 	at := replicaKey{1, c.member(1, 0).node.Id}
 	for local := range uint64(5000) {
 		c.repl.ReportBadBlock(at.node, &commonpb.BlockID{Container: 1, Local: 1 + local})
@@ -107,7 +107,7 @@ func TestManyBadBlocksAreAllRemembered(t *testing.T) {
 }
 
 func TestRebuildWaitsForBadBlocks(t *testing.T) {
-	c := restingReplicas(t)
+	c := cleanReplicas(t)
 	node := c.member(1, 0).node.Id
 	c.repl.ReportCompared(node, true)
 	rebuilt := func() bool { return c.repl.RebuildWaitsFor(node) == "" }

@@ -50,8 +50,8 @@ type Manager struct {
 	wishes  *wishes
 	last    atomic.Pointer[assessment] // of the last round
 
-	assessing ticks.Mutex // guards ledger, which only rounds change
-	ledger    *ledger     // nil: the next round assesses all containers
+	assessing   ticks.Mutex  // guards resultCache, which only rounds change
+	resultCache *resultCache // nil: the next round assesses all containers
 
 	storedBad storedBadBlocks
 
@@ -164,7 +164,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.assessing.Lock()
 	defer m.assessing.Unlock()
 	for _, id := range news {
-		m.ledger.awake[id] = true
+		m.resultCache.dirty[id] = true
 		m.RunSoon()
 	}
 	return errors.Join(append(errs, err)...)

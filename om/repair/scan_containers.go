@@ -70,8 +70,8 @@ func (s *survey) newAssessment() *assessment {
 	}
 }
 
-// assessor returns a function that adds a container to an assessment, and to a ledger unless that is nil.
-func (s *survey) assessor(a *assessment, l *ledger, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
+// assessor returns a function that adds a container to an assessment, and to a resultCache unless that is nil.
+func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
 	last := s.last.Load()
 	return func(info *ompb.ContainerInfo, listed func() bool) {
 		s.unsteady = false

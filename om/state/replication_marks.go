@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/replicationrule"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -18,7 +19,8 @@ import (
 func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
 	for _, t := range c.replicatedTo(b) {
 		if why == byCopy {
-			if v := e.new; v != nil && !e.inPlace() && t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker) != nil {
+			if v := e.new; v != nil && !e.inPlace() &&
+				replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker) != nil {
 				t.LeftOut++
 				c.putTargets(b.Id, c.targets(b.Id))
 			}
@@ -39,7 +41,7 @@ func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) 
 
 // markWritten marks a version or a delete marker that has been stored.
 func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	switch rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker); {
+	switch rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker); {
 	case rule == nil || (v.DeleteMarker && !rule.DeleteMarkers):
 	case sameVersion(c.newest(b, v.Key), v):
 		c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
@@ -50,7 +52,7 @@ func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 
 // markChanged marks a version whose tags or lock have changed.
 func (c *call) markChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	rule := t.Rule(v.Key, v.Meta.GetTags(), false)
+	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), false)
 	if rule != nil && (rule.ReplicaChanges || !v.Imported) && (t.Address.Versions || isCurrent(v)) {
 		c.mark(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
 	}
@@ -65,7 +67,7 @@ func (c *call) markRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *omp
 
 // removalMark returns the row for markRemoved, or nil if the target does not get the removal.
 func removalMark(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
-	switch rule := t.Rule(v.Key, nil, true); {
+	switch rule := replicationrule.Match(t, v.Key, nil, true); {
 	case rule == nil:
 	case t.Address.Versions && rule.Deletes, b.Versioning == "" && rule.DeleteMarkers:
 		return &ompb.Unsent{Removed: true}
@@ -90,7 +92,7 @@ func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) 
 // change what is current at the target only with a new version.
 func (c *call) targetKeepsVersions(b *ompb.BucketInfo, key string) bool {
 	return b.Versioning != "" && slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
-		rule := t.Rule(key, nil, true)
+		rule := replicationrule.Match(t, key, nil, true)
 		return rule != nil && !rule.Deletes
 	})
 }
@@ -149,7 +151,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 			row.DateNs = dateBefore(v, at.DateNs)
 		}
 		at.Key, at.OrderNs, at.Serial, at.DateNs = v.Key, v.OrderNs, v.Serial, cmp.Or(row.DateNs, v.ModifiedNs)
-		rule := t.Rule(v.Key, v.Meta.GetTags(), v.DeleteMarker)
+		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker)
 		existing := rule.GetScanning() && v.Generation <= rule.Since
 		if existing && v.Imported && v.Replicated && !t.Resyncing { // it may be stale, if it came from this target
 			t.LeftOut++
@@ -167,7 +169,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 	var pending, unknown, completed bool
 	for _, t := range c.replicatedTo(b) {
-		rule := t.Rule(v.Key, v.Meta.GetTags(), false)
+		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), false)
 		if rule == nil || (!t.Address.Versions && !v.Latest) {
 			continue
 		}
@@ -191,7 +193,7 @@ func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
 	for _, t := range c.replicatedTo(b) {
 		v := c.find(b, d.Key, d.VersionId)
-		if v == nil || t.Rule(v.Key, nil, true) == nil || (!t.Address.Versions && !v.Latest) {
+		if v == nil || replicationrule.Match(t, v.Key, nil, true) == nil || (!t.Address.Versions && !v.Latest) {
 			continue
 		}
 		if rows, _ := c.unsentCount(t, v.Key, sentAs(t, v)); rows > 0 || (t.Scan != nil && v.Key >= t.Scan.Key) {

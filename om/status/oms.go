@@ -6,7 +6,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -81,8 +81,8 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		alive++
 		name := fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID)
 		switch {
-		case !n.HasDisk(backup.MinRoom):
-			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(backup.MinRoom)))
+		case !n.HasDisk(ombackup.MinRoom):
+			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinRoom)))
 		case n.OldBackup > 0:
 			late++
 			lacking = append(lacking, fmt.Sprintf("%s: its copy is %s old", name, n.OldBackup.Round(time.Second)))

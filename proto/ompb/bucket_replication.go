@@ -3,25 +3,7 @@ package ompb
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
-
-// Rule returns the rule that selects a version with this key and these tags, or nil. With anyTags, the tags do not
-// matter: deletions have none.
-func (x *ReplicationTarget) Rule(key string, tags map[string]string, anyTags bool) *ReplicationRule {
-rules:
-	for _, r := range x.GetRules() {
-		for name, want := range r.Tags {
-			if value, ok := tags[name]; !anyTags && (!ok || value != want) {
-				continue rules
-			}
-		}
-		if !r.Disabled && strings.HasPrefix(key, r.Prefix) {
-			return r
-		}
-	}
-	return nil
-}
 
 // Enabled reports whether the target has a rule that is enabled.
 func (x *ReplicationTarget) Enabled() bool {

@@ -13056,7 +13056,7 @@ type GetBackup struct {
 	Term     uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	Cluster  string `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Recovery uint64 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
-	// For a backup of the whole store: the stream begins with a list of blocks (see internal/backup). With a term, om
+	// For a backup of the whole store: the stream begins with a list of blocks (see internal/ombackup). With a term, om
 	// answers with the changes if it has them, and otherwise with a base. Both come in parts.
 	WithBlocks    bool `protobuf:"varint,10,opt,name=with_blocks,json=withBlocks,proto3" json:"with_blocks,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -18,7 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// Config holds the destinations. conf/settings.go describes them.
+// Config holds the destinations. internal/conf/settings.go describes them.
 type Config struct {
 	File         string `conf:"mini.s3g.audit.file"`
 	WebhookURL   string `conf:"mini.s3g.audit.webhook.url"`

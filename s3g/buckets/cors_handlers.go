@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets/cors"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Config holds the settings of the front end. conf/settings.go describes those that have a key.
+// Config holds the settings of the front end. internal/conf/settings.go describes those that have a key.
 type Config struct {
 	HTTPAddress string `conf:"ozone.s3g.http-address"` // port 0: any free port
 

@@ -12,10 +12,10 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // A client that reads only after it has sent everything gets the error for a large upload,
@@ -101,8 +101,8 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	alice := s3gtest.Signer{AccessKey: "alice", Secret: cluster.Secret(t, "alice")}
-	send := func(signer s3gtest.Signer, method, path, body string) int {
+	alice := conformance.Signer{AccessKey: "alice", Secret: cluster.Secret(t, "alice")}
+	send := func(signer conformance.Signer, method, path, body string) int {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+s.HTTPAddr()+path, strings.NewReader(body))
 		if err != nil {
@@ -124,7 +124,7 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrong.Header.Set("X-Amz-Meta-Long", strings.Repeat("h", 7<<10))
-	s3gtest.Signer{AccessKey: "alice", Secret: "wrong"}.Header(wrong, "UNSIGNED-PAYLOAD")
+	conformance.Signer{AccessKey: "alice", Secret: "wrong"}.Header(wrong, "UNSIGNED-PAYLOAD")
 	var head strings.Builder
 	_ = wrong.Header.Write(&head)
 	var waiting []*bufio.Reader

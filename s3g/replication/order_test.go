@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // Targets sort versions by date, and om by position. These tests make the two orders differ.
@@ -24,7 +24,7 @@ func withClock(t testing.TB, ahead time.Duration) (_ *site, set func(time.Durati
 	var offset atomic.Int64
 	set = func(d time.Duration) { offset.Store(int64(d)) }
 	set(ahead)
-	return ozone(t, func(_ testing.TB, o *local.Options) {
+	return ozone(t, func(_ testing.TB, o *standalone.Options) {
 		o.WallClock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
 	}), set
 }

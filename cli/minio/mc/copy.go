@@ -105,12 +105,12 @@ func (s *session) newCopyCommand() *cobra.Command {
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy folders")
 	o.addFlags(cmd.Flags())
 	q.addAges(cmd.Flags())
-	addNeedless(cmd.Flags())
+	addIgnoredFlags(cmd.Flags())
 	return s.withRewind(s.withVersion(cmd), 1)
 }
 
-// addNeedless adds flags for what this mc always does, or never needs.
-func addNeedless(f *pflag.FlagSet) {
+// addIgnoredFlags adds flags for what this mc always does, or never needs.
+func addIgnoredFlags(f *pflag.FlagSet) {
 	f.BoolP("preserve", "a", false, "no effect: objects keep their metadata, files have none")
 	f.Bool("md5", false, "no effect: the store verifies what it receives")
 	f.Bool("disable-multipart", false, "no effect")

@@ -53,7 +53,7 @@ func (s *session) newMirrorCommand() *cobra.Command {
 	f.StringVar(&region, "region", "", "`region` of the bucket of the target, if it is created")
 	addDryRun(f, &m.dryRun)
 	m.addAges(f)
-	addNeedless(f)
+	addIgnoredFlags(f)
 	return cmd
 }
 

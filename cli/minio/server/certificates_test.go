@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/conf"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // writeCertificate creates a certificate for a host name and 127.0.0.1 in a folder, with its key.
@@ -70,7 +70,7 @@ func TestCertificates(t *testing.T) {
 	writeFile(t, filepath.Join(dir, authorities, "own.crt"), authority)
 
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: home}}
-	c, err := start(t.Context(), s, conf.Default(), options{Options: local.Options{S3Address: "127.0.0.1:0"}}, []string{t.TempDir()})
+	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestIncompleteCertificates(t *testing.T) {
 	}
 	var output strings.Builder
 	s := &cli.Session{Environment: cli.Environment{Err: &output}}
-	c, err := start(t.Context(), s, conf.Default(), options{Options: local.Options{S3Address: "127.0.0.1:0"}, certsDir: t.TempDir()}, []string{t.TempDir()})
+	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}, certsDir: t.TempDir()}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 func TestMinIOStorageClasses(t *testing.T) {

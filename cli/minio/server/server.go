@@ -20,23 +20,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	cmdlocal "github.com/mini-ozone/mini-ozone/cli/local"
 	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/version"
-	"github.com/mini-ozone/mini-ozone/local"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // options are the flags.
 type options struct {
-	local.Options
+	standalone.Options
 	certsDir    string
 	quiet, json bool
 }
 
 // NewCommand returns "ozone server".
 func NewCommand(s *cli.Session) *cobra.Command {
-	o := options{Options: local.Options{OMPort: omPort}}
+	o := options{Options: standalone.Options{OMPort: omPort}}
 	cmd := &cobra.Command{
 		Use:   "server [DIR]...",
 		Short: "Run a whole store with the arguments and variables of MinIO",
@@ -104,7 +104,7 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 
 // running is a store whose data directory is watched for new folders.
 type running struct {
-	*local.Cluster
+	*standalone.Cluster
 	stopWatching func()
 }
 
@@ -116,7 +116,7 @@ func (r running) Close() error {
 
 // start starts the store, and prints its addresses and warnings.
 func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
-	args []string) (*local.Cluster, error) {
+	args []string) (*standalone.Cluster, error) {
 	env, err := newEnvironment(s.Vars)
 	if err != nil {
 		return nil, err
@@ -182,12 +182,12 @@ const omPort = 9862
 
 const noOMAddress = "ozone server does not use %s: its om listens on this machine only, where other commands find it"
 
-func startStore(ctx context.Context, o local.Options, warnings io.Writer) (*local.Cluster, error) {
-	cluster, err := local.Start(ctx, o)
+func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
+	cluster, err := standalone.Start(ctx, o)
 	if errors.Is(err, syscall.EADDRINUSE) && o.OMPort != 0 {
 		taken := o.OMPort
 		o.OMPort = 0
-		if cluster, err = local.Start(ctx, o); err == nil {
+		if cluster, err = standalone.Start(ctx, o); err == nil {
 			fmt.Fprintf(warnings,
 				"WARNING: port %d is in use, probably by another store; \"ozone --om %s\" reaches this one\n",
 				taken, cluster.OMAddress())
@@ -249,7 +249,7 @@ func (o options) logger(c *conf.Config, w io.Writer) zerolog.Logger {
 }
 
 // printStarted prints the addresses and the administrator.
-func printStarted(w io.Writer, c *local.Cluster, root credentials) {
+func printStarted(w io.Writer, c *standalone.Cluster, root credentials) {
 	fmt.Fprintf(w, "Mini Ozone %s\nAPI: %s\n", version.Get().Version, cli.ForPeople(c.Endpoint()))
 	if console := c.Console(); console != "" {
 		fmt.Fprintf(w, "WebUI: %s\n", cli.ForPeople(console))

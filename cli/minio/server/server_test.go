@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/conf"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/standalone"
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 )
@@ -167,7 +167,7 @@ func TestServe(t *testing.T) {
 		s := &cli.Session{Environment: cli.Environment{Err: output, Vars: []string{
 			"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=12345678", "MINIO_DEFAULT_BUCKETS=private;shared:download", "MINIO_SCANNER_SPEED=slow",
 		}}}
-		c, err := start(t.Context(), s, conf.Default(), options{Options: local.Options{S3Address: "127.0.0.1:0", ConsoleAddress: "127.0.0.1:0"}}, []string{dir})
+		c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0", ConsoleAddress: "127.0.0.1:0"}}, []string{dir})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,7 +187,7 @@ func TestServe(t *testing.T) {
 	}
 }
 
-func checkServer(t *testing.T, c *local.Cluster) {
+func checkServer(t *testing.T, c *standalone.Cluster) {
 	t.Helper()
 	s3, err := minio.New(strings.TrimPrefix(c.Endpoint(), "http://"), &minio.Options{Creds: miniocredentials.NewStaticV4("admin", "12345678", "")})
 	if err != nil {
@@ -224,7 +224,7 @@ func TestAddressInUse(t *testing.T) {
 	}
 	defer taken.Close()
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
-	o := options{Options: local.Options{S3Address: taken.Addr().String()}}
+	o := options{Options: standalone.Options{S3Address: taken.Addr().String()}}
 	_, err = start(t.Context(), s, conf.Default(), o, []string{t.TempDir()})
 	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" || !strings.Contains(err.Error(), taken.Addr().String()) || !strings.Contains(err.Error(), "--address") {
 		t.Errorf("got %v", err)
@@ -250,7 +250,7 @@ func TestPrintStarted(t *testing.T) {
 		if err := c.Set("mini.s3g.console.enabled", enabled, "test"); err != nil {
 			t.Fatal(err)
 		}
-		store, err := local.Start(t.Context(), local.Options{Ephemeral: true, DataDir: t.TempDir(), Conf: c})
+		store, err := standalone.Start(t.Context(), standalone.Options{Ephemeral: true, DataDir: t.TempDir(), Conf: c})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -273,7 +273,7 @@ func TestPortOfOMInUse(t *testing.T) {
 	}
 	defer taken.Close()
 	var warnings strings.Builder
-	o := local.Options{DataDir: t.TempDir(), Conf: conf.Default(), OMPort: taken.Addr().(*net.TCPAddr).Port}
+	o := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), OMPort: taken.Addr().(*net.TCPAddr).Port}
 	store, err := startStore(t.Context(), o, &warnings)
 	if err != nil {
 		t.Fatal(err)

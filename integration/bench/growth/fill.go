@@ -17,7 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration/bench"
-	"github.com/mini-ozone/mini-ozone/local"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // writers is the number of keys that are written concurrently. Large log entries are cheaper.
@@ -56,7 +56,7 @@ func copyStore(ctx context.Context, from, to string) error {
 // fill adds empty objects until the bucket has all keys below to. It runs the store in this
 // process, because that needs neither HTTP nor the network.
 func fill(ctx context.Context, dir string, from, to int) error {
-	c, err := local.Start(ctx, local.Options{DataDir: dir})
+	c, err := standalone.Start(ctx, standalone.Options{DataDir: dir})
 	if err != nil {
 		return err
 	}

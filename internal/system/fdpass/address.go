@@ -1,6 +1,6 @@
 package fdpass
 
-import "github.com/mini-ozone/mini-ozone/conf"
+import "github.com/mini-ozone/mini-ozone/internal/conf"
 
 // FromConf returns the configured socket of datanodes, "" if clients must not read files directly.
 func FromConf(c *conf.Config) string {

@@ -25,10 +25,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // stores are a source and a destination, with a client of each.
@@ -740,7 +740,7 @@ func TestRenamedCopyIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Header.Set("X-Amz-Rename-Source", "/bkt/draft")
-	s3gtest.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, s3gtest.SHA256(""))
+	conformance.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, conformance.SHA256(""))
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
 		t.Fatal(resp, err)

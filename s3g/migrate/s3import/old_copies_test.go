@@ -11,10 +11,10 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // A bucket is removed and created again without versions. None of its copies may stay readable as an older version.
@@ -118,7 +118,7 @@ func TestForkIsKept(t *testing.T) {
 	s.must()
 	r, _ := http.NewRequestWithContext(t.Context(), "PUT", s.options.To.URL+"/fork", nil)
 	r.Header.Set("X-Amz-Fork-Source", "bkt")
-	s3gtest.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, s3gtest.SHA256(""))
+	conformance.Signer{AccessKey: "ours", Secret: "secret"}.Header(r, conformance.SHA256(""))
 	response, err := http.DefaultClient.Do(r)
 	if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
 		t.Fatal(response, err)

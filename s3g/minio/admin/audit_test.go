@@ -12,10 +12,10 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/audit"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // lines collects what several goroutines write.
@@ -66,7 +66,7 @@ func whileOpen(t *testing.T, store s3g.Store, root string, destination audit.Con
 	return log.text.String()
 }
 
-var leaked = s3gtest.Signer{AccessKey: "leaked", Secret: password}
+var leaked = conformance.Signer{AccessKey: "leaked", Secret: password}
 
 // incident creates an access key of root and uses it.
 func incident(e *endpoint) {
@@ -155,7 +155,7 @@ func TestKeysOfRootAcrossRestarts(t *testing.T) {
 	whileOpen(t, store, "root", audit.Config{}, func(e *endpoint) {
 		incident(e)
 		e.must("PUT "+adminPath+"add-service-account", e.encrypted(administrator, `{"accessKey":"unused"}`))
-		e.status(s3gtest.Signer{AccessKey: "unused", Secret: "wrong"}, "GET /", "", http.StatusForbidden)
+		e.status(conformance.Signer{AccessKey: "unused", Secret: "wrong"}, "GET /", "", http.StatusForbidden)
 		used(e, "leaked", true)
 	})
 	whileOpen(t, store, "root", audit.Config{}, func(e *endpoint) {
@@ -165,7 +165,7 @@ func TestKeysOfRootAcrossRestarts(t *testing.T) {
 	})
 	whileOpen(t, store, "successor", audit.Config{}, func(e *endpoint) {
 		e.status(leaked, "GET /one/b", "", http.StatusForbidden)
-		successor := s3gtest.Signer{AccessKey: "successor", Secret: administrator.Secret}
+		successor := conformance.Signer{AccessKey: "successor", Secret: administrator.Secret}
 		e.status(successor, "PUT "+adminPath+"set-user-status?accessKey=root&status=enabled", "", http.StatusOK)
 		e.status(leaked, "GET /one/b", "", http.StatusForbidden)
 	})

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // The permissions that effects need. Users have all others, also MinIO's for replication.
@@ -118,7 +118,7 @@ func TestEffectsHaveDecisions(t *testing.T) {
 	}
 	rounds := testenv.Cases(40)
 	for round := range rounds {
-		bucket, user := fmt.Sprint("round", round), s3gtest.Signer{AccessKey: fmt.Sprint("user", round), Secret: password}
+		bucket, user := fmt.Sprint("round", round), conformance.Signer{AccessKey: fmt.Sprint("user", round), Secret: password}
 		denied := slices.DeleteFunc(slices.Clone(permissions), func(string) bool { return d.IntN(3) > 0 })
 		actions, _ := json.Marshal(append(denied, "s3:PutBucketVersioning"))
 		users, withKey := api.NewIAM(), api.NewIAM()

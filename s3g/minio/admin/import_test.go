@@ -17,12 +17,12 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // store is a store in secure mode.
@@ -30,7 +30,7 @@ type store struct {
 	t    *testing.T
 	http http.Handler
 	dir  *iam.Directory
-	root s3gtest.Signer
+	root conformance.Signer
 }
 
 func newStore(t *testing.T, rootKey string) *store {
@@ -45,7 +45,7 @@ func newStore(t *testing.T, rootKey string) *store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &store{t, h, iam.NewDirectory(cluster.Client(), time.Now), s3gtest.Signer{AccessKey: rootKey, Secret: "root-password"}}
+	return &store{t, h, iam.NewDirectory(cluster.Client(), time.Now), conformance.Signer{AccessKey: rootKey, Secret: "root-password"}}
 }
 
 // admin sends a request of the administrator to MinIO's API and returns the response.
@@ -54,7 +54,7 @@ func (s *store) admin(method, url, body string) []byte {
 	r := httptest.NewRequestWithContext(s.t.Context(), method, "http://localhost/minio/admin/v3/"+url, strings.NewReader(body))
 	signer := s.root
 	signer.NoRegion = true
-	signer.Header(r, s3gtest.SHA256(body))
+	signer.Header(r, conformance.SHA256(body))
 	w := httptest.NewRecorder()
 	if s.http.ServeHTTP(w, r); w.Code != http.StatusOK {
 		s.t.Fatalf("%s: %d %s", url, w.Code, w.Body)
@@ -81,7 +81,7 @@ func (s *store) gets(accessKey, secret, request string, want int) {
 		r.Header.Set("Content-Length", "0")
 	}
 	if accessKey != "" {
-		s3gtest.Signer{AccessKey: accessKey, Secret: secret}.Header(r, s3gtest.SHA256(""))
+		conformance.Signer{AccessKey: accessKey, Secret: secret}.Header(r, conformance.SHA256(""))
 	}
 	w := httptest.NewRecorder()
 	if s.http.ServeHTTP(w, r); w.Code != want {
@@ -435,7 +435,7 @@ func TestImportIsAuthorizedFirst(t *testing.T) {
 	for path, want := range map[string]int{"import-iam": 403, "import-iam-v2": 403, "import-bucket-metadata": 403, "import-other": 400} {
 		r := httptest.NewRequestWithContext(t.Context(), "PUT", "http://localhost/minio/admin/v3/"+path, unread{t})
 		r.ContentLength = 8 << 20
-		s3gtest.Signer{AccessKey: "eve", Secret: "eve-password", NoRegion: true}.Header(r, "UNSIGNED-PAYLOAD")
+		conformance.Signer{AccessKey: "eve", Secret: "eve-password", NoRegion: true}.Header(r, "UNSIGNED-PAYLOAD")
 		w := httptest.NewRecorder()
 		if s.http.ServeHTTP(w, r); w.Code != want {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)

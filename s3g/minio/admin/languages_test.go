@@ -7,23 +7,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 func policyWith(statements string) string {
 	return `{"Version":"2012-10-17","Statement":[` + statements + `]}`
 }
 
-func (e *endpoint) status(who s3gtest.Signer, request, body string, want int, header ...string) {
+func (e *endpoint) status(who conformance.Signer, request, body string, want int, header ...string) {
 	e.t.Helper()
 	if response, text := e.send(who, probe{request, body, header}); response.StatusCode != want {
 		e.t.Errorf("%s: %s: %d, want %d: %s", who.AccessKey, request, response.StatusCode, want, text)
 	}
 }
 
-func (e *endpoint) encrypted(by s3gtest.Signer, document string) string {
+func (e *endpoint) encrypted(by conformance.Signer, document string) string {
 	body, err := api.Encrypt(by.Secret, []byte(document))
 	if err != nil {
 		e.t.Fatal(err)
@@ -128,16 +128,16 @@ func TestAddressBehindUnknownProxy(t *testing.T) {
 		statement("Allow", "") + "," + statement("Deny", `"IpAddress":{"aws:SourceIp":"203.0.113.0/24"}`),
 	} {
 		e.must("PUT /one?policy", policyWith(statements))
-		e.status(s3gtest.Signer{}, "GET /one/b", "", http.StatusOK)
+		e.status(conformance.Signer{}, "GET /one/b", "", http.StatusOK)
 		for _, header := range []string{"X-Forwarded-For", "X-Real-IP", "Forwarded"} {
-			e.status(s3gtest.Signer{}, "GET /one/b", "", http.StatusForbidden, header, "203.0.113.9")
+			e.status(conformance.Signer{}, "GET /one/b", "", http.StatusForbidden, header, "203.0.113.9")
 		}
 	}
 }
 
 // Anonymous callers upload in parts where the policy invites that, and cannot add to the uploads of users.
 func TestAnonymousUploadInParts(t *testing.T) {
-	e, anonymous := newEndpoint(t), s3gtest.Signer{}
+	e, anonymous := newEndpoint(t), conformance.Signer{}
 	allow := func(actions string) {
 		e.must("PUT /two?policy", policyWith(`{"Effect":"Allow","Principal":"*","Action":[`+actions+`],"Resource":"arn:aws:s3:::two/*"}`))
 	}
@@ -196,8 +196,8 @@ func TestAnonymousForm(t *testing.T) {
 	policy := policyWith(`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::one/*"}`)
 	post := func(want int) {
 		t.Helper()
-		e.status(s3gtest.Signer{}, "PUT /one/k", "x", http.StatusOK)
-		e.status(s3gtest.Signer{}, "POST /one", "--b\r\nContent-Disposition: form-data; name=key\r\n\r\nk\r\n"+
+		e.status(conformance.Signer{}, "PUT /one/k", "x", http.StatusOK)
+		e.status(conformance.Signer{}, "POST /one", "--b\r\nContent-Disposition: form-data; name=key\r\n\r\nk\r\n"+
 			"--b\r\nContent-Disposition: form-data; name=file; filename=f\r\n\r\nx\r\n--b--\r\n", want,
 			"Content-Type", "multipart/form-data; boundary=b")
 	}
@@ -212,7 +212,7 @@ func TestTagsInHeader(t *testing.T) {
 	e, sets := newEndpoint(t), []policySet{{Name: "reader", User: policyWith(`{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`)}}
 	e.create(sets)
 	e.must("PUT /two/k", "x", "X-Amz-Tagging", "a+b=c%3Dd")
-	for who, want := range map[s3gtest.Signer]string{administrator: "a+b=c%3Dd", sets[0].signer(): ""} {
+	for who, want := range map[conformance.Signer]string{administrator: "a+b=c%3Dd", sets[0].signer(): ""} {
 		response, _ := e.send(who, probe{"GET /two/k", "", []string{"X-Amz-Tagging-Directive", "ACCESS"}})
 		if got := response.Header.Get("X-Amz-Tagging"); response.StatusCode != http.StatusOK || got != want {
 			t.Errorf("%s: %d %q", who.AccessKey, response.StatusCode, got)

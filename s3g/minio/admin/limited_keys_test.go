@@ -6,9 +6,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // An access key with an expiry or a policy cannot get its user credentials without this limit.
@@ -50,7 +50,7 @@ func TestAccessKeysKeepTheirLimits(t *testing.T) {
 		{"expiring", "PUT", "add-user?accessKey=other", `{"secretKey":"other-password"}`, "200 "},
 		{"expiring", "PUT", add, `{"targetUser":"other"}`, "200 "},
 	} {
-		who := s3gtest.Signer{AccessKey: c.who, Secret: "root-password", NoRegion: true}
+		who := conformance.Signer{AccessKey: c.who, Secret: "root-password", NoRegion: true}
 		if got := do(t, h, who, c.method, c.url, seal(t, who, c.body)); got != c.want {
 			t.Errorf("%s: %s %s: %s, want %s", c.who, c.url, c.body, got, c.want)
 		}

@@ -21,9 +21,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 var record = flag.Bool("record", false, "write the answers of the MinIO in PATH to testdata")
@@ -41,14 +41,14 @@ type policySet struct {
 	Anonymous                bool
 }
 
-func (s *policySet) signer() s3gtest.Signer {
+func (s *policySet) signer() conformance.Signer {
 	switch {
 	case s.Anonymous:
-		return s3gtest.Signer{}
+		return conformance.Signer{}
 	case s.Key != "":
-		return s3gtest.Signer{AccessKey: "key-" + s.Name, Secret: password}
+		return conformance.Signer{AccessKey: "key-" + s.Name, Secret: password}
 	}
-	return s3gtest.Signer{AccessKey: s.Name, Secret: password}
+	return conformance.Signer{AccessKey: s.Name, Secret: password}
 }
 
 type dice struct{ *rand.Rand }
@@ -207,7 +207,7 @@ type endpoint struct {
 	version string
 }
 
-func (e *endpoint) send(who s3gtest.Signer, p probe) (*http.Response, []byte) {
+func (e *endpoint) send(who conformance.Signer, p probe) (*http.Response, []byte) {
 	method, path, _ := strings.Cut(p.request, " ")
 	r, err := http.NewRequestWithContext(e.t.Context(), method, e.url+path, strings.NewReader(p.body))
 	if err != nil {
@@ -224,7 +224,7 @@ func (e *endpoint) send(who s3gtest.Signer, p probe) (*http.Response, []byte) {
 		who.Service = "iam"
 	}
 	if who.NoRegion = strings.HasPrefix(path, adminPath); who.AccessKey != "" {
-		who.Header(r, s3gtest.SHA256(p.body))
+		who.Header(r, conformance.SHA256(p.body))
 	}
 	response := e.do(r)
 	defer response.Body.Close()
@@ -235,7 +235,7 @@ func (e *endpoint) send(who s3gtest.Signer, p probe) (*http.Response, []byte) {
 	return response, body
 }
 
-var administrator = s3gtest.Signer{AccessKey: "root", Secret: "root-password"}
+var administrator = conformance.Signer{AccessKey: "root", Secret: "root-password"}
 
 func (e *endpoint) must(request, body string, header ...string) []byte {
 	e.t.Helper()
@@ -507,7 +507,7 @@ func TestRealMinIODecides(t *testing.T) {
 	ours := newEndpoint(t)
 	ours.must("PUT /one?policy", policyWith(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::one/b"}`))
 	minio.must("PUT "+adminPath+"import-bucket-metadata?bucket=", string(ours.must("GET "+adminPath+"export-bucket-metadata?bucket=one", "")))
-	minio.status(s3gtest.Signer{}, "GET /one/b", "", http.StatusOK)
+	minio.status(conformance.Signer{}, "GET /one/b", "", http.StatusOK)
 	for i, after := range strings.Split(back, "\n")[:len(sets)] {
 		s := &sets[i]
 		if after != strings.Split(answers, "\n")[i] && !strings.Contains(s.User+s.Group+s.Key, `["*"],"Effect":"Allow"`) {

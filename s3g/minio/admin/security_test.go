@@ -11,12 +11,12 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/admin"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
-	"github.com/mini-ozone/mini-ozone/s3g/s3gtest"
 )
 
 // Every operation × every kind of credential: only administrators get a response other than an
@@ -43,8 +43,8 @@ func TestSecurityTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	signer := func(name string) s3gtest.Signer {
-		return s3gtest.Signer{AccessKey: name, Secret: cluster.Secret(t, name), NoRegion: true}
+	signer := func(name string) conformance.Signer {
+		return conformance.Signer{AccessKey: name, Secret: cluster.Secret(t, name), NoRegion: true}
 	}
 	owner, writer, manager, power := signer("owner"), signer("writer"), signer("manager"), signer("power")
 	wrong, unknown, old := manager, manager, manager
@@ -59,11 +59,11 @@ func TestSecurityTable(t *testing.T) {
 	for path, method := range admin.Operations() {
 		for _, c := range []struct {
 			name, want string
-			signer     s3gtest.Signer
+			signer     conformance.Signer
 		}{
 			{"user without rights to IAM", powerless[path], power}, {"user of ozone s3", "403 AccessDenied", owner}, {"user who may use S3", "403 AccessDenied", writer},
 			{"wrong secret", "403 SignatureDoesNotMatch", wrong}, {"unknown key", "403 InvalidAccessKeyId", unknown}, {"old", "403 RequestTimeTooSkewed", old},
-			{"administrator", "", manager}, {"root", "", s3gtest.Signer{AccessKey: "root", Secret: "root-password", NoRegion: true}},
+			{"administrator", "", manager}, {"root", "", conformance.Signer{AccessKey: "root", Secret: "root-password", NoRegion: true}},
 		} {
 			if c.want == "" && path == "trace" { // the response would not end
 				continue
@@ -111,8 +111,8 @@ func TestDelegatesStayDelegates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	helper := s3gtest.Signer{AccessKey: "helper", Secret: cluster.Secret(t, "helper"), NoRegion: true}
-	root := s3gtest.Signer{AccessKey: "root", Secret: "root-password", NoRegion: true}
+	helper := conformance.Signer{AccessKey: "helper", Secret: cluster.Secret(t, "helper"), NoRegion: true}
+	root := conformance.Signer{AccessKey: "root", Secret: "root-password", NoRegion: true}
 	if got := do(t, h, root, "PUT", "add-service-account", seal(t, root, `{"accessKey":"root-app","secretKey":"app-password"}`)); got != "200 " {
 		t.Fatal(got)
 	}
@@ -132,7 +132,7 @@ func TestDelegatesStayDelegates(t *testing.T) {
 		form := "Action=CreateAccessKey&Version=2010-05-08&UserName=" + user
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(form))
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		s3gtest.Signer{AccessKey: "helper", Secret: helper.Secret, Service: "iam"}.Header(r, s3gtest.SHA256(form))
+		conformance.Signer{AccessKey: "helper", Secret: helper.Secret, Service: "iam"}.Header(r, conformance.SHA256(form))
 		answer := httptest.NewRecorder()
 		if h.ServeHTTP(answer, r); answer.Code != want {
 			t.Errorf("a key for %s in IAM: %d %s", user, answer.Code, answer.Body)
@@ -168,7 +168,7 @@ func TestReadersOfKeys(t *testing.T) {
 	if err := dir.AttachPolicies(t.Context(), iam.User, "reader", s.PolicyNamed("reader").ARN()); err != nil {
 		t.Fatal(err)
 	}
-	reader := s3gtest.Signer{AccessKey: "reader", Secret: cluster.Secret(t, "reader"), NoRegion: true}
+	reader := conformance.Signer{AccessKey: "reader", Secret: cluster.Secret(t, "reader"), NoRegion: true}
 	for _, c := range []struct{ method, url, want string }{
 		{"PUT", "add-service-account", "403 AccessDenied"}, {"POST", "idp/builtin/policy/detach", "403 AccessDenied"}, {"POST", "idp/builtin/policy/attach", "400 InvalidRequest"},
 		{"GET", "list-access-keys-bulk?users=reader&users=plain", "200 "}, {"GET", "list-access-keys-bulk?users=plain&users=secret", "403 AccessDenied"},
@@ -190,7 +190,7 @@ func TestActionsOfMinIO(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := iam.NewDirectory(cluster.Client(), time.Now)
-	signers := map[string]s3gtest.Signer{}
+	signers := map[string]conformance.Signer{}
 	for name, statements := range map[string]string{
 		"creator": `{"Effect":"Allow","Action":["admin:CreateUser","admin:ListUsers"],"Resource":["arn:aws:s3:::*"]}`,
 		"admin":   `{"Effect":"Allow","Action":["admin:*"]}`,
@@ -206,7 +206,7 @@ func TestActionsOfMinIO(t *testing.T) {
 		if _, err := dir.CreateUser(t.Context(), iam.Identity{Name: name, Attached: []string{s.PolicyNamed(name).ARN()}}); err != nil {
 			t.Fatal(err)
 		}
-		signers[name] = s3gtest.Signer{AccessKey: name, Secret: cluster.Secret(t, name), NoRegion: true}
+		signers[name] = conformance.Signer{AccessKey: name, Secret: cluster.Secret(t, name), NoRegion: true}
 	}
 	for _, c := range []struct{ who, method, url, body, want string }{
 		{"creator", "PUT", "add-user?accessKey=new", `{"secretKey":"new-password"}`, "200 "},
@@ -234,7 +234,7 @@ var encrypted = map[string]bool{
 }
 
 // send sends a request about the user victim, and returns the status and the code of the error.
-func send(t *testing.T, h http.Handler, s s3gtest.Signer, method, path string) string {
+func send(t *testing.T, h http.Handler, s conformance.Signer, method, path string) string {
 	t.Helper()
 	body := ""
 	if method == http.MethodPut || method == http.MethodPost {
@@ -250,7 +250,7 @@ func send(t *testing.T, h http.Handler, s s3gtest.Signer, method, path string) s
 	return do(t, h, s, method, path+query, body)
 }
 
-func seal(t *testing.T, s s3gtest.Signer, body string) string {
+func seal(t *testing.T, s conformance.Signer, body string) string {
 	t.Helper()
 	document, err := api.Encrypt(s.Secret, []byte(body))
 	if err != nil {
@@ -260,7 +260,7 @@ func seal(t *testing.T, s s3gtest.Signer, body string) string {
 }
 
 // do sends a request, and returns the status and the code of the error.
-func do(t *testing.T, h http.Handler, s s3gtest.Signer, method, url, body string) string {
+func do(t *testing.T, h http.Handler, s conformance.Signer, method, url, body string) string {
 	t.Helper()
 	w := ask(h, s, method, url, body)
 	var failure struct{ Code string }
@@ -268,9 +268,9 @@ func do(t *testing.T, h http.Handler, s s3gtest.Signer, method, url, body string
 	return fmt.Sprint(w.Code, " ", failure.Code)
 }
 
-func ask(h http.Handler, s s3gtest.Signer, method, url, body string) *httptest.ResponseRecorder {
+func ask(h http.Handler, s conformance.Signer, method, url, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, "http://localhost/minio/admin/v3/"+url, strings.NewReader(body))
-	s.Header(r, s3gtest.SHA256(body))
+	s.Header(r, conformance.SHA256(body))
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
 	return w
@@ -285,7 +285,7 @@ func TestKeysInResponses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	root := s3gtest.Signer{AccessKey: "root", Secret: "root-password", NoRegion: true}
+	root := conformance.Signer{AccessKey: "root", Secret: "root-password", NoRegion: true}
 	for _, r := range []struct{ method, url, body string }{
 		{"PUT", "add-user?accessKey=app", seal(t, root, `{"secretKey":"app-password"}`)},
 		{"PUT", "update-group-members", `{"group":"team","members":["app"]}`},
@@ -320,7 +320,7 @@ func TestUnavailableOperations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := s3gtest.Signer{AccessKey: "any", Secret: "any-secret", NoRegion: true}
+	s := conformance.Signer{AccessKey: "any", Secret: "any-secret", NoRegion: true}
 	for request, want := range map[string]string{
 		"POST heal/bucket": "ozone admin status", "POST service?action=restart": "restart the process",
 		"GET tier": "same disks", "GET list-jobs": "ozone s3 import", "GET idp-config/openid": "docs/single-sign-on.md",

@@ -1,0 +1,152 @@
+package conf
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// update writes the page: go test ./internal/conf -run TestReference -update
+var update = flag.Bool("update", false, "write docs/configuration.md")
+
+const referencePage = "../../docs/configuration.md"
+
+const referenceHead = `# Configuration
+
+Keys have the same names as in Apache Ozone. Keys that Ozone does not have begin with ` + "`mini.`" + `. You can set them in three ways. If a key is set in several, the first of these wins:
+
+1. an argument of any program: ` + "`-D ozone.om.address=om.example.com`" + `
+2. an environment variable: ` + "`OZONE-SITE.XML_ozone.om.address=om.example.com`" + `
+3. ` + "`ozone-site.xml`" + ` in the directory ` + "`OZONE_CONF_DIR`" + `, or the file given with ` + "`--conf`" + `. ` + "`ozone genconf DIR`" + ` writes a template
+
+` + "`ozone getconf`" + `, with the arguments and variables of a server, shows its values and where they come from. Servers read the configuration when they start, refuse invalid values, and warn about unknown keys.
+
+Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas.
+
+The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](releases.md#what-a-version-promises).
+
+## The most important settings
+| to | set |
+|---|---|
+| require sign-in | ` + "`ozone.security.enabled=true`" + ` |
+| choose the administrator | ` + "`mini.s3g.root.access.key` and `mini.s3g.root.secret.key`" + ` |
+| choose where om stores the metadata | ` + "`ozone.metadata.dirs`" + ` |
+| choose the disks of a datanode | ` + "`hdds.datanode.dir`" + ` |
+| tell all servers where om is | ` + "`ozone.om.address`" + `, or [the settings of three oms](cluster.md#2-configure-the-machines) |
+| choose the number of copies | ` + "`ozone.server.default.replication`" + ` |
+| change the address of S3 | ` + "`ozone.s3g.http-address`" + ` |
+| use [HTTPS](https.md) | ` + "`mini.s3g.tls.cert.file` and `mini.s3g.tls.key.file`" + ` |
+| accept host names such as bucket1.s3.example.com | ` + "`ozone.s3g.domain.name=s3.example.com`" + ` |
+| use a [reverse proxy](proxies.md) | ` + "`mini.s3g.proxies.trusted`" + ` |
+
+` + "`ozone server` also has [MinIO's arguments and variables](minio.md#environment-variables)" + ` for most of these.
+`
+
+// sections are the sections of the page with the prefixes of their keys. A key is in the first section
+// that matches.
+var sections = []struct {
+	title    string
+	prefixes []string
+}{
+	{"S3 gateway", []string{"ozone.s3g.", "mini.s3g."}},
+	{"Datanodes", []string{"hdds.datanode.", "hdds.container.", "mini.datanode.", "hdds.heartbeat."}},
+	{"om", []string{"ozone.om.", "mini.om.", "ozone.scm.", "hdds.scm.", "ozone.lifecycle.", "ozone.key.", "ozone.block.", "ozone.replication", "ozone.server.", "ozone.metadata.", "net.topology."}},
+	{"All servers", []string{""}},
+}
+
+// docs/configuration.md is generated from the table of keys.
+func TestReference(t *testing.T) {
+	page := referenceText()
+	if *update {
+		if err := os.WriteFile(referencePage, page, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(referencePage); err != nil || !bytes.Equal(got, page) {
+		t.Errorf("docs/configuration.md is out of date (%v): run go test ./internal/conf -run TestReference -update", err)
+	}
+}
+
+// TestSettingsInDocuments checks that the settings in documents exist.
+func TestSettingsInDocuments(t *testing.T) {
+	var pages []string
+	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../compose/*.md", "../../release/*.md"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatal(pattern, err)
+		}
+		pages = append(pages, found...)
+	}
+	setting := regexp.MustCompile("`(?:-D )?((?:ozone|hdds|mini)\\.[a-z0-9.-]+)[`=]|(?m:^| -D '?)((?:ozone|hdds|mini)\\.[a-z0-9.-]+)=")
+	checked := 0
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range setting.FindAllStringSubmatch(string(text), -1) {
+			checked++
+			if _, known := find(m[1] + m[2]); !known {
+				t.Errorf("%s: there is no setting %s", page, m[1]+m[2])
+			}
+		}
+	}
+	if checked < 200 {
+		t.Errorf("only %d settings were found", checked)
+	}
+}
+
+func referenceText() []byte {
+	rows := make([]strings.Builder, len(sections))
+	var unstable strings.Builder
+	for _, k := range Keys() {
+		if k.Unstable {
+			writeRow(&unstable, k)
+			continue
+		}
+		for i, s := range sections {
+			if hasPrefix(k.Name, s.prefixes) {
+				writeRow(&rows[i], k)
+				break
+			}
+		}
+	}
+	var page bytes.Buffer
+	page.WriteString(referenceHead)
+	for i, s := range sections {
+		fmt.Fprintf(&page, "\n## %s\n| key | default | |\n|---|---|---|\n%s", s.title, rows[i].String())
+	}
+	fmt.Fprintf(&page, "\n## Unstable settings\n%s\n\n| key | default | |\n|---|---|---|\n%s",
+		"They tune how the servers work inside. Any release may change their defaults or meaning, or remove them. "+
+			"The changelog says so.", unstable.String())
+	return page.Bytes()
+}
+
+func hasPrefix(name string, prefixes []string) bool {
+	for _, p := range prefixes {
+		if strings.HasPrefix(name, p) {
+			return true
+		}
+	}
+	return false
+}
+
+func writeRow(w *strings.Builder, k Key) {
+	value, doc := "", strings.ReplaceAll(k.Doc, "|", `\|`)
+	if k.Default != "" {
+		value = "`" + k.Default + "`"
+	}
+	if slices.ContainsFunc(k.OneOf, func(value string) bool { return !strings.Contains(k.Doc, value) }) {
+		doc += " Values: " + strings.Join(k.OneOf, ", ") + "."
+	}
+	if k.Env != "" {
+		doc += " Also the variable `" + k.Env + "`."
+	}
+	fmt.Fprintf(w, "| `%s` | %s | %s |\n", k.Name, value, doc)
+}

@@ -1,0 +1,85 @@
+package ombackup
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"io"
+	"iter"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// A list of blocks consists of pages, and ends with a zero byte. A page has the id of a container and the length of
+// the rest as uvarints. For each block, in order, there follow its local id minus that of the one before it and its
+// length as uvarints, and its CRC32C.
+
+// pageBytes is the size at which a page ends. With its last block, it still fits an allocation of 64 KiB.
+const pageBytes = 64<<10 - 32
+
+// Block is a block within a container.
+type Block struct {
+	Local, Length uint64
+	CRC           uint32
+}
+
+// BlockPage holds some blocks of a container, in about 8 bytes each.
+type BlockPage struct {
+	Container uint64
+	encoded   []byte
+}
+
+// WriteBlocks writes a list of blocks, which must be sorted. Each comes with the id of its container.
+func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) error {
+	out := bufio.NewWriter(w) // it keeps the first error for Flush
+	var page BlockPage
+	var last uint64
+	endPage := func() {
+		if len(page.encoded) > 0 {
+			out.Write(binary.AppendUvarint(binary.AppendUvarint(nil, page.Container), uint64(len(page.encoded))))
+			out.Write(page.encoded)
+		}
+		page.encoded, last = page.encoded[:0], 0
+	}
+	for container, b := range blocks {
+		if container != page.Container || len(page.encoded) >= pageBytes {
+			endPage()
+		}
+		page.encoded = binary.AppendUvarint(binary.AppendUvarint(page.encoded, b.Local-last), b.Length)
+		page.Container, page.encoded, last = container, binary.BigEndian.AppendUint32(page.encoded, b.Crc32C), b.Local
+	}
+	endPage()
+	out.WriteByte(0)
+	return out.Flush()
+}
+
+// ReadBlocks reads a list of blocks, and nothing after it.
+func ReadBlocks(r *bufio.Reader) (pages []BlockPage, err error) {
+	for {
+		container, err := binary.ReadUvarint(r)
+		if err != nil || container == 0 {
+			return pages, err
+		}
+		size, err := binary.ReadUvarint(r)
+		if err != nil || size > 2*pageBytes {
+			return nil, errors.Join(errors.New("om's list of blocks is damaged"), err)
+		}
+		page := BlockPage{container, make([]byte, size)}
+		if _, err := io.ReadFull(r, page.encoded); err != nil {
+			return nil, err
+		}
+		pages = append(pages, page)
+	}
+}
+
+// Blocks returns the blocks of the page, in order.
+func (p BlockPage) Blocks() []Block {
+	var b Block
+	blocks := make([]Block, 0, len(p.encoded)/6) // none takes fewer bytes
+	for rest := p.encoded; len(rest) > 0; blocks = append(blocks, b) {
+		step, n := binary.Uvarint(rest)
+		length, m := binary.Uvarint(rest[n:])
+		b, rest = Block{b.Local + step, length, binary.BigEndian.Uint32(rest[n+m:])}, rest[n+m+4:]
+	}
+	return blocks
+}

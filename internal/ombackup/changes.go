@@ -1,0 +1,178 @@
+package ombackup
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// A base is a complete backup. The folder beside it, with this suffix after the base's name, has files with the changes
+// since then. Each begins where the one before it ends, and their names are in this order.
+const changesSuffix = ".changes"
+
+// changesID is the id of a part that is a whole file of changes.
+const changesID = "changes"
+
+const (
+	// A new base is due when the changes have a quarter of the size of the old one, because they take much longer to
+	// restore. It is also due after a week, which limits the number of files, and how long erased names remain.
+	baseShare = 4
+	baseKept  = 7 * 24 * time.Hour
+)
+
+// ErrNeedsBase means that om cannot continue a backup.
+var ErrNeedsBase = errors.New("om does not have the changes since the last backup")
+
+// ChangesPart returns the response with a file of changes.
+func ChangesPart(h Header, changes []byte) (*ompb.BackupPart, error) {
+	var file bytes.Buffer
+	err := Write(&file, h, func(w io.Writer) error { _, err := w.Write(changes); return err })
+	return &ompb.BackupPart{Id: changesID, Size: uint64(file.Len()), Index: h.Index, Data: file.Bytes()}, err
+}
+
+// Chain is a base and the end of its changes.
+type Chain struct {
+	Base File
+	Last Header // that of the base if there are no changes
+}
+
+// Newest returns the chain of the newest base in dir. It returns ErrNeedsBase if there is none that can be continued.
+func Newest(dir string) (c Chain, err error) {
+	all, err := List(dir)
+	if err != nil || len(all) == 0 {
+		return c, cmp.Or(err, ErrNeedsBase)
+	}
+	c.Base = all[len(all)-1]
+	files, err := chainOf(c.Base.Path)
+	if err == nil {
+		c.Last, err = readHeaderOf(files[len(files)-1])
+	}
+	if errors.Is(err, ErrDamaged) {
+		return c, ErrNeedsBase
+	}
+	return c, err
+}
+
+// Dir returns the folder for the changes.
+func (c Chain) Dir() string { return c.Base.Path + changesSuffix }
+
+// Verify reads all files of the chain, and returns an error if one is damaged or missing.
+func (c Chain) Verify() error {
+	files, err := chainOf(c.Base.Path)
+	if err == nil {
+		_, _, err = verifyChain(files)
+	}
+	return err
+}
+
+// Long reports whether a new base is due. It is not before the changes cover some time, so that an operator can go
+// back that far.
+func (c Chain) Long(atLeast time.Duration) bool {
+	covered := c.Last.Time.Sub(c.Base.Time).Abs()
+	if covered < atLeast {
+		return false
+	}
+	files, _ := chainOf(c.Base.Path) // Newest reports the errors
+	var excess int64
+	for i, path := range files {
+		if info, err := os.Stat(path); err == nil && i == 0 {
+			excess -= info.Size() / baseShare
+		} else if err == nil {
+			excess += info.Size()
+		}
+	}
+	return excess > 0 || covered > baseKept
+}
+
+// chainOf returns the path of a base, and those of its changes.
+func chainOf(base string) ([]string, error) {
+	files := []string{base}
+	entries, err := os.ReadDir(base + changesSuffix)
+	if errors.Is(err, os.ErrNotExist) {
+		return files, nil
+	}
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), Suffix) {
+			files = append(files, filepath.Join(base+changesSuffix, e.Name()))
+		}
+	}
+	return files, err
+}
+
+// chainTo returns the files that the state at the end of a file consists of.
+func chainTo(path string) ([]string, error) {
+	full, err := filepath.Abs(path)
+	base, isChanges := strings.CutSuffix(filepath.Dir(full), changesSuffix)
+	if err != nil || !isChanges {
+		return []string{path}, err
+	}
+	files, err := chainOf(base)
+	if end := slices.Index(files, full); end >= 0 || err != nil {
+		return files[:end+1], err
+	}
+	return nil, fmt.Errorf("%s: %w", path, os.ErrNotExist)
+}
+
+// verifyChain returns the last of the files up to which all are intact and without a gap, "" if there is none.
+func verifyChain(files []string) (last string, h Header, err error) {
+	for _, path := range files {
+		next, err := Verify(path)
+		if err == nil && next.After != h.Index {
+			err = damaged(path, fmt.Errorf("the backup of entry %d, which it continues, is missing", next.After))
+		}
+		if err != nil {
+			return last, h, err
+		}
+		last, h = path, next
+	}
+	return last, h, nil
+}
+
+// Open returns the header of a file and its stream, decompressed. For changes, the stream begins with the base and the
+// earlier changes. Each file is checked against its checksum before it is read.
+func Open(path string) (Header, io.ReadCloser, error) {
+	files, err := chainTo(path)
+	if err != nil {
+		return Header{}, nil, err
+	}
+	h, err := readHeaderOf(path)
+	if err != nil {
+		return h, nil, err
+	}
+	_, stream, err := openFile(files[0])
+	if err != nil {
+		return h, nil, err
+	}
+	return h, &joined{stream, files[1:]}, nil
+}
+
+// joined is the stream of several files.
+type joined struct {
+	io.ReadCloser
+	rest []string
+}
+
+func (j *joined) Read(p []byte) (int, error) {
+	n, err := j.ReadCloser.Read(p)
+	if err != io.EOF || len(j.rest) == 0 {
+		return n, err
+	}
+	_, next, err := openFile(j.rest[0])
+	if err == nil {
+		err = j.Close()
+		j.ReadCloser, j.rest = next, j.rest[1:]
+	}
+	if n == 0 && err == nil {
+		return j.Read(p)
+	}
+	return n, err
+}

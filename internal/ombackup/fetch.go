@@ -1,0 +1,182 @@
+package ombackup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// Suffix is the suffix of the file names of backups.
+	Suffix = ".ozbackup"
+
+	askTimeout   = 3 * time.Second  // for a request to an om whether it is the leader
+	partTimeout  = 30 * time.Second // for one part
+	beginTimeout = 24 * time.Hour   // for om to create a base, at 3 µs a key; om itself notices an export that hangs
+	partTries    = 3
+)
+
+// Source is one om.
+type Source interface {
+	Submit(context.Context, *ompb.Request) (*ompb.Response, error)
+}
+
+// Sources returns the oms that can serve a backup, followers first, to reduce the load of the
+// leader. A backup that includes the raft index atLeast contains everything that was acknowledged
+// before the call. led is false if no leader answers. Then there is no such guarantee.
+func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint64, led bool) {
+	var leader, followers []S
+	for _, om := range oms {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
+		cancel()
+		switch g := resp.GetGroup(); {
+		case err != nil || g.GetClusterId() == "":
+		case g.GetLeader() == g.GetId():
+			leader, atLeast, led = append(leader, om), max(atLeast, g.GetApplied()), true
+		default:
+			followers = append(followers, om)
+		}
+	}
+	return append(followers, leader...), atLeast, led
+}
+
+// Fetch copies a backup from om to dir and returns its path when it is verified and durable. The
+// path is "" if nothing has changed since want.Have. take is called before each part with its
+// size and may delay it; nil: no limit. With want.Term it copies changes, or returns ErrNeedsBase.
+func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
+	take func(context.Context, int) error) (path string, h Header, err error) {
+	timeout := beginTimeout
+	if want.Term > 0 {
+		timeout = partTimeout
+	}
+	first, err := request(ctx, om, want, timeout)
+	if err != nil || first.GetId() == "" {
+		return "", h, err
+	}
+	if want.Term > 0 && first.GetId() != changesID { // om no longer has the changes
+		return "", h, ErrNeedsBase
+	}
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
+		return "", h, err
+	}
+	f, err := os.CreateTemp(dir, "incoming-*.tmp")
+	if err != nil {
+		return "", h, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.Remove(f.Name()))
+		}
+	}()
+	if err := errors.Join(copyParts(&parts{ctx: ctx, om: om, last: first, take: take}, f), f.Close()); err != nil {
+		return "", h, err
+	}
+	if h, err = Verify(f.Name()); err != nil {
+		return "", h, err
+	}
+	path = filepath.Join(dir, fileName(h))
+	if err := os.Rename(f.Name(), path); err != nil {
+		return "", h, err
+	}
+	return path, h, atomicfile.Sync(dir)
+}
+
+// fileName returns the name of a backup. Bases are sorted by their time, changes by their index.
+func fileName(h Header) string {
+	at := h.Time.UTC().Format("20060102T150405Z")
+	if h.After > 0 {
+		return fmt.Sprintf("%020d-%s%s", h.Index, at, Suffix)
+	}
+	return fmt.Sprintf("om-%s-%d%s", at, h.Index, Suffix)
+}
+
+func copyParts(from *parts, to *os.File) error {
+	if _, err := io.Copy(to, from); err != nil {
+		return err
+	}
+	return to.Sync()
+}
+
+// Stream returns the header and the decompressed stream of a backup, while it is fetched from om. The stream is nil
+// if nothing has changed since want.Have. om gives the backup up if nothing is read for a minute.
+func Stream(ctx context.Context, om Source, want *ompb.GetBackup) (Header, io.ReadCloser, error) {
+	first, err := request(ctx, om, want, beginTimeout)
+	if err != nil || first.GetId() == "" {
+		return Header{}, nil, err
+	}
+	in := bufio.NewReader(io.LimitReader(&parts{ctx: ctx, om: om, last: first}, int64(first.Size)-endSize))
+	h, err := readHeader(in)
+	if err != nil {
+		return h, nil, err
+	}
+	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1)) // it has a checksum of its own
+	if err != nil {
+		return h, nil, err
+	}
+	return h, z.IOReadCloser(), nil
+}
+
+// parts reads a file from om.
+type parts struct {
+	ctx    context.Context
+	om     Source
+	take   func(context.Context, int) error
+	last   *ompb.BackupPart // with the data that have not been read yet
+	offset uint64
+}
+
+func (p *parts) Read(b []byte) (int, error) {
+	if id, size := p.last.GetId(), p.last.GetSize(); len(p.last.GetData()) == 0 {
+		if p.offset >= size {
+			return 0, io.EOF
+		}
+		if p.take != nil {
+			if err := p.take(p.ctx, partSize); err != nil {
+				return 0, err
+			}
+		}
+		next, err := request(p.ctx, p.om, &ompb.GetBackup{Id: id, Offset: p.offset}, partTimeout)
+		if err != nil {
+			return 0, err
+		}
+		if len(next.GetData()) == 0 || next.GetId() != id || next.GetSize() != size {
+			return 0, ozerr.New(ozerr.Unavailable, "om sent a part of another backup at byte %d of %d", p.offset, size)
+		}
+		p.last = next
+	}
+	n := copy(b, p.last.Data)
+	p.last.Data, p.offset = p.last.Data[n:], p.offset+uint64(n)
+	return n, nil
+}
+
+// request requests a part, and retries if the connection fails.
+func request(ctx context.Context, om Source, want *ompb.GetBackup, timeout time.Duration) (*ompb.BackupPart, error) {
+	var last error
+	for range partTries {
+		resp, err := func() (*ompb.Response, error) {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			return om.Submit(ctx, ompb.New(want))
+		}()
+		if err == nil {
+			return resp.GetBackup(), nil
+		}
+		last = err
+		if ctx.Err() != nil || ozerr.CodeOf(err) != ozerr.Unavailable {
+			break
+		}
+	}
+	return nil, last
+}

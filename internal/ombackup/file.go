@@ -1,0 +1,220 @@
+// Package ombackup stores copies of om's metadata in files. It writes, verifies, fetches and opens
+// them. It does not depend on the content of the metadata.
+//
+// # File
+//
+//	magic    "OZBACKUP"
+//	u32      length of the header
+//	header   JSON, see Header
+//	stream   om/table's export, or changes (see om/raftnode's Unpack), compressed with zstd
+//	end      "OZBACKND", u64 bytes before the end, CRC32C u32 of all before it
+//
+// Integers are big-endian. A file without its end is not a backup, so an interrupted copy is
+// never mistaken for a complete one.
+package ombackup
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+)
+
+const (
+	magic     = "OZBACKUP"
+	endMagic  = "OZBACKND"
+	endSize   = 8 + 8 + 4
+	maxHeader = 64 << 10
+)
+
+// MinRoom is how many free bytes a disk of a datanode must have for backups.
+const MinRoom = 1 << 30
+
+// ErrDamaged is wrapped by the error for a file that is not a complete backup.
+var ErrDamaged = errors.New("not a complete backup")
+
+// Header describes a backup.
+type Header struct {
+	Format  int
+	Cluster string
+	OM      string    // the om that created it
+	Index   uint64    // raft index of the metadata
+	Time    time.Time // when the backup was begun
+	// Recovery is the id of the last recovery of the metadata, 0 if there was none.
+	Recovery uint64
+	Term     uint64 // raft term of Index
+	After    uint64 // for changes: the Index of the file that they continue
+	Secure   bool   // its secrets are encrypted with a key that the backup does not contain
+	// The stream begins with a list of blocks (see BlockWriter). Such a backup is never stored as it is.
+	WithBlocks bool `json:",omitempty"`
+}
+
+// Write writes a backup. export writes its stream.
+func Write(w io.Writer, h Header, export func(io.Writer) error) error {
+	h.Format = dataformat.Version
+	head, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	out := &summed{w: w}
+	head = append(binary.BigEndian.AppendUint32([]byte(magic), uint32(len(head))), head...)
+	if _, err := out.Write(head); err != nil {
+		return err
+	}
+	z, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(export(z), z.Close()); err != nil {
+		return err
+	}
+	end := binary.BigEndian.AppendUint64([]byte(endMagic), out.n)
+	_, err = w.Write(binary.BigEndian.AppendUint32(end, out.sum))
+	return err
+}
+
+// summed computes the length and the CRC32C of the written bytes.
+type summed struct {
+	w   io.Writer
+	n   uint64
+	sum uint32
+}
+
+func (s *summed) Write(b []byte) (int, error) {
+	n, err := s.w.Write(b)
+	s.n, s.sum = s.n+uint64(n), crc32c.Update(s.sum, b[:n])
+	return n, err
+}
+
+// Verify reads the whole file and checks it.
+func Verify(path string) (Header, error) {
+	h, stream, err := openFile(path)
+	if err != nil {
+		return h, err
+	}
+	_, err = io.Copy(io.Discard, stream)
+	if err = errors.Join(err, stream.Close()); err != nil {
+		return h, damaged(path, err)
+	}
+	return h, nil
+}
+
+// damaged explains why a file cannot be read. A backup of an older build is not damaged, so it is never pruned.
+func damaged(path string, err error) error {
+	if errors.Is(err, dataformat.ErrOlder) {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return fmt.Errorf("%s: %w: %w", path, ErrDamaged, err)
+}
+
+// openFile checks the file against its checksum and returns its stream, decompressed.
+func openFile(path string) (h Header, stream io.ReadCloser, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return h, nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(damaged(path, err), f.Close())
+		}
+	}()
+	length, err := checkSum(f)
+	if err != nil {
+		return h, nil, err
+	}
+	body := bufio.NewReader(io.NewSectionReader(f, 0, length))
+	if h, err = readHeader(body); err != nil {
+		return h, nil, err
+	}
+	z, err := zstd.NewReader(body, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return h, nil, err
+	}
+	return h, &opened{z, f}, nil
+}
+
+// opened is the stream of an open file.
+type opened struct {
+	*zstd.Decoder
+	file *os.File
+}
+
+func (o *opened) Close() error {
+	o.Decoder.Close()
+	return o.file.Close()
+}
+
+// checkSum verifies the file against the checksum at its end. It returns the length of the file
+// without the end.
+func checkSum(f *os.File) (length int64, err error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	if length = info.Size() - endSize; length < 0 {
+		return 0, fmt.Errorf("it has only %d bytes", info.Size())
+	}
+	var end [endSize]byte
+	if _, err := f.ReadAt(end[:], length); err != nil {
+		return 0, err
+	}
+	if string(end[:8]) != endMagic || binary.BigEndian.Uint64(end[8:]) != uint64(length) {
+		return 0, errors.New("its end is missing")
+	}
+	sum := crc32c.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, length)); err != nil {
+		return 0, err
+	}
+	if sum.Sum32() != binary.BigEndian.Uint32(end[16:]) {
+		return 0, errors.New("its checksum differs")
+	}
+	return length, nil
+}
+
+// readHeaderOf returns the header of the file without checking the rest.
+func readHeaderOf(path string) (Header, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Header{}, err
+	}
+	defer f.Close()
+	h, err := readHeader(bufio.NewReader(f))
+	if err != nil {
+		return Header{}, damaged(path, err)
+	}
+	return h, nil
+}
+
+func readHeader(r io.Reader) (h Header, err error) {
+	var start [len(magic) + 4]byte
+	if _, err := io.ReadFull(r, start[:]); err != nil {
+		return h, err
+	}
+	n := binary.BigEndian.Uint32(start[len(magic):])
+	if string(start[:len(magic)]) != magic || n > maxHeader {
+		return h, errors.New("it does not begin as one")
+	}
+	body := make([]byte, n)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return h, err
+	}
+	if err := json.Unmarshal(body, &h); err != nil {
+		return h, err
+	}
+	switch h.Format {
+	case dataformat.Version:
+		return h, nil
+	case dataformat.Older:
+		return h, dataformat.ErrOlder
+	}
+	return h, fmt.Errorf("it has format %d, and this version reads format %d", h.Format, dataformat.Version)
+}

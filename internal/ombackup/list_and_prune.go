@@ -1,0 +1,117 @@
+package ombackup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// File is a backup in a directory. Without a valid header, it holds only the path.
+type File struct {
+	Path string
+	Header
+}
+
+// List returns the backups in dir, oldest first. It does not verify them. Backups of one cluster are
+// sorted by recovery and raft index, not by date: otherwise an old backup could appear to be the
+// newest, if a clock was fast.
+func List(dir string) (files []File, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	latest := map[string]int{}  // by cluster: the number of its backup with the latest date
+	for i, e := range entries { // sorted by name, which begins with the date
+		if !strings.HasSuffix(e.Name(), Suffix) {
+			continue
+		}
+		f := File{Path: filepath.Join(dir, e.Name())}
+		if f.Header, err = readHeaderOf(f.Path); err != nil && !errors.Is(err, ErrDamaged) {
+			return nil, err
+		}
+		files, latest[f.Cluster] = append(files, f), i
+	}
+	slices.SortStableFunc(files, func(a, b File) int {
+		return cmp.Or(cmp.Compare(latest[a.Cluster], latest[b.Cluster]), cmp.Compare(a.Recovery, b.Recovery),
+			cmp.Compare(a.Index, b.Index))
+	})
+	return files, nil
+}
+
+// Prune removes all backups in dir except the newest n with their changes, and the files of interrupted copies.
+// Backups from before a recovery are counted separately: if the wrong backup was restored, the
+// right one still exists.
+func Prune(dir string, n int) error {
+	all, err := List(dir)
+	if err != nil {
+		return err
+	}
+	remove, err := filepath.Glob(filepath.Join(dir, "incoming-*.tmp"))
+	if err != nil {
+		return err
+	}
+	kept := map[uint64]int{} // by recovery
+	for _, f := range slices.Backward(all) {
+		if f.Format == 0 || kept[f.Recovery] == n {
+			remove = append(remove, f.Path)
+			continue
+		}
+		kept[f.Recovery]++
+	}
+	for _, path := range remove {
+		if err := cmp.Or(os.RemoveAll(path+changesSuffix), os.Remove(path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Find returns the newest complete backup at path, which is a file or a directory. That may be a file of changes.
+// skipped has the errors of damaged files that might have been newer, or says that a base has changes.
+func Find(path string) (found string, h Header, skipped []error, err error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return "", h, nil, err
+	}
+	if !info.IsDir() {
+		files, err := chainTo(path)
+		if err == nil {
+			_, h, err = verifyChain(files)
+		}
+		if all, _ := chainOf(path); len(all) > 1 { // without its changes, the base can still be restored
+			skipped = append(skipped, fmt.Errorf("the later changes in %s: name the folder %s to restore them too",
+				path+changesSuffix, filepath.Dir(path)))
+		}
+		return path, h, skipped, err
+	}
+	all, err := List(path)
+	if err != nil {
+		return "", h, nil, err
+	}
+	for _, f := range slices.Backward(all) {
+		files, unlisted := chainOf(f.Path)
+		// The changes of an older base reach further until those of a new one have caught up.
+		if end, _ := readHeaderOf(files[len(files)-1]); found != "" &&
+			(f.Cluster != h.Cluster || f.Recovery != h.Recovery || end.Index <= h.Index) {
+			continue
+		}
+		last, reached, err := verifyChain(files)
+		if err = cmp.Or(err, unlisted); err != nil {
+			skipped = append(skipped, err)
+		}
+		if last != "" && (found == "" || reached.Index > h.Index) {
+			found, h = last, reached
+		}
+	}
+	if found != "" {
+		return found, h, skipped, nil
+	}
+	if len(skipped) > 0 {
+		return "", h, nil, errors.Join(skipped...)
+	}
+	return "", h, nil, fmt.Errorf("there is no backup (*%s) in %s", Suffix, path)
+}

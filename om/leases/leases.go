@@ -1,0 +1,153 @@
+// Package leases gives out job leases, so that only one gateway at a time does a job such as the backup, and keeps what
+// the holders report. All of it is in the leader's memory, for one term.
+//
+// Invariant: at any time, at most one holder believes that it has the lease on a job. A holder counts the period from
+// before it asked, and the leader from after it has confirmed that it leads. A new leader does not know the leases of
+// its predecessor, so for one period it only renews them.
+package leases
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Period is how long a job lease lasts.
+const Period = 15 * time.Second
+
+const (
+	maxJobs    = 2000
+	maxRequest = 16 << 10 // bytes
+)
+
+// Board holds the leases and reports of one term. It is safe for concurrent use.
+type Board struct {
+	began time.Time
+	// An om without peers has this file while another process than its own may hold a lease. Without the file, its
+	// own process need not wait after a start. It is "" for an om with peers.
+	guestFile string
+
+	mu         sync.Mutex
+	hasFile    bool
+	guestUntil time.Time // when the last lease of another process ends
+	jobs       map[string]*job
+}
+
+type job struct {
+	holder   string
+	until    time.Time
+	report   *ompb.JobReport // nil: none yet
+	since    time.Time       // everything before it is done; if complete is false, when the job was first seen
+	complete bool
+}
+
+// New returns the board of a term that begins now. For guestFile, see Board.
+func New(now time.Time, guestFile string) *Board {
+	b := &Board{began: now, guestFile: guestFile, jobs: map[string]*job{}}
+	if _, err := os.Stat(guestFile); guestFile == "" || !errors.Is(err, fs.ErrNotExist) {
+		b.hasFile, b.guestUntil = guestFile != "", now.Add(Period)
+	}
+	return b
+}
+
+// Lease answers a request. The caller has confirmed, after the request arrived, that it leads.
+func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	j := b.jobs[r.Job]
+	if r.Job == "" || r.Holder == "" || proto.Size(r) > maxRequest || (j == nil && len(b.jobs) >= maxJobs) {
+		return nil, ozerr.New(ozerr.InvalidArgument, "a job needs a name, a holder and a short report, "+
+			"and there can be at most %d jobs", maxJobs)
+	}
+	j = cmp.Or(j, &job{since: now})
+	unknownHolder := now.Before(b.began.Add(Period)) && (!r.OwnProcess || now.Before(b.guestUntil))
+	if j.holder != r.Holder && (now.Before(j.until) || (unknownHolder && !r.Held)) {
+		return &ompb.JobLease{}, nil
+	}
+	if err := b.noteGuests(now, r); err != nil {
+		return nil, ozerr.Wrap(ozerr.Unavailable, err, "record the lease on job %s", r.Job)
+	}
+	b.jobs[r.Job] = j
+	j.note(now, r.Report)
+	if r.Release {
+		j.holder, j.until = "", now
+		return &ompb.JobLease{}, nil
+	}
+	j.holder, j.until = r.Holder, now.Add(Period)
+	return &ompb.JobLease{PeriodNs: int64(Period)}, nil
+}
+
+// noteGuests creates or removes the guest file before r is granted.
+func (b *Board) noteGuests(now time.Time, r *ompb.LeaseJob) error {
+	switch {
+	case b.guestFile == "":
+	case !r.OwnProcess:
+		if !b.hasFile {
+			if _, err := atomicfile.CreateFile(b.guestFile, nil); err != nil {
+				return err
+			}
+		}
+		b.hasFile, b.guestUntil = true, now.Add(Period)
+	case b.hasFile && now.After(b.guestUntil):
+		b.hasFile = false
+		_ = os.Remove(b.guestFile) // if it stays, the next start waits for one period
+	}
+	return nil
+}
+
+// note keeps a report. One without an age leaves the age of the last one, which goes on growing.
+func (j *job) note(now time.Time, r *ompb.JobReport) {
+	if r == nil {
+		return
+	}
+	if j.report = r; r.AgeNs != nil {
+		j.since, j.complete = now.Add(-time.Duration(r.GetAgeNs())), true
+	}
+}
+
+// Expect gives a job a report, unless a holder has sent one in this term.
+func (b *Board) Expect(name string, r *ompb.JobReport) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	j := cmp.Or(b.jobs[name], &job{since: b.began})
+	b.jobs[name], j.report = j, cmp.Or(j.report, r)
+}
+
+// Forget removes a job, unless somebody has its lease.
+func (b *Board) Forget(now time.Time, name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if j := b.jobs[name]; j != nil && !now.Before(j.until) {
+		delete(b.jobs, name)
+	}
+}
+
+// Status returns the jobs that have been reported, by name.
+func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(b.jobs)) {
+		j := b.jobs[name]
+		if j.report == nil {
+			continue
+		}
+		age, r := int64(now.Sub(j.since)), proto.CloneOf(j.report)
+		if j.complete {
+			r.AgeNs = &age
+		}
+		running, late := now.Before(j.until), age > r.LateAfterNs
+		all = append(all, &ompb.JobStatus{Job: name, Report: r, Running: running, Late: late})
+	}
+	return all
+}

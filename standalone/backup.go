@@ -1,0 +1,30 @@
+package standalone
+
+import (
+	"net"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+// startBackup starts the backup of the whole store, and serves it during a restore. settings are the gateway's.
+func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
+	cfg := backup.FromConf(settings)
+	keys, err := backup.EncryptionKeys(settings)
+	if err != nil {
+		return err
+	}
+	if !settings.IsSet("mini.backup.address") {
+		cfg.Address = net.JoinHostPort(c.opts.Host, "0")
+	}
+	cfg.AdminKey, cfg.OMAddresses = adminKey, []string{c.OMAddress()}
+	store := backup.Store{Client: c.client, OMs: backup.Sources([]client.Submitter{c.om}), EncryptionKeys: keys}
+	s, err := backup.Start(cfg, store, c.log("backup"))
+	if err != nil {
+		return err
+	}
+	c.nodes.backup.Store(new(client.Blocks(s)))
+	c.parts = append(c.parts, s.Shutdown)
+	return nil
+}

@@ -1,0 +1,417 @@
+package disks
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+var errDamaged = errors.New("is damaged in all copies of the metadata")
+
+// wantedCopies returns how many copies of the journal a store needs: one more than the number of disk losses that its
+// objects survive. That number is the highest parity that is usual for so many disks, or the user's parity if higher.
+func wantedCopies(disks, parity int) int {
+	usual := 2
+	switch {
+	case disks >= 14:
+		usual = 4
+	case disks >= 8:
+		usual = 3
+	}
+	return min(disks, max(usual, parity)+1)
+}
+
+// listJournal is an operation that returns the sizes of the files in a copy.
+func (d *Disk) listJournal() (map[string]int64, error) {
+	entries, err := fs.ReadDir(d.root.FS(), journalDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	sizes := map[string]int64{}
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil {
+			return nil, err
+		}
+		sizes[e.Name()] = info.Size()
+	}
+	return sizes, nil
+}
+
+// readCopies returns a file from each of the disks. A copy that cannot be read is empty, unless its disk hangs.
+func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all []outcome[[]byte], m merged, bad bool) {
+	all = each(ctx, s.o.patience, false, disks, func(d *Disk) ([]byte, error) {
+		return uncached.ReadFileIn(d.root, filepath.Join(journalDir, name))
+	})
+	var copies [][]byte
+	for _, o := range all {
+		copies = append(copies, o.value)
+	}
+	m, bad = merge(name, copies)
+	return all, m, bad
+}
+
+// openJournal determines the contents of the journal at startup. The copies may differ in a final write that was never
+// acknowledged. That write is kept if any copy has it.
+func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
+	files, unequal := map[string]int64{}, map[string]bool{}
+	for _, o := range each(ctx, s.o.patience, false, copies, (*Disk).listJournal) {
+		for name, size := range o.value {
+			if _, ok := indexOf(name); ok {
+				if other, seen := files[name]; seen && other != size {
+					unequal[name] = true
+				}
+				files[name] = max(files[name], size)
+			}
+		}
+	}
+	names := slices.Sorted(maps.Keys(files))
+	if len(names) == 0 || !isLog(names[len(names)-1]) {
+		return errNoJournal
+	}
+	for i, name := range names[:len(names)-1] {
+		if !unequal[name] {
+			continue
+		}
+		if _, m, _ := s.readCopies(ctx, copies, name); m.complete(name, names[i+1]) {
+			files[name] = int64(len(m.content)) // the rest of a longer copy is garbage
+		}
+	}
+	tail := names[len(names)-1]
+	all, m, damaged := s.readCopies(ctx, copies, tail)
+	if !slices.ContainsFunc(all, func(o outcome[[]byte]) bool { return o.err == nil }) {
+		return errors.Join(errNoJournal, all[0].err)
+	}
+	delete(files, tail)
+	first, _ := indexOf(tail)
+	s.journal = journal{files: files, tail: tail, content: m.content, last: max(m.last, first-1),
+		current: map[*Disk]bool{}}
+	s.journal.forgetBrokenBases()
+	s.journal.trim()
+	if damaged || s.journal.logWith(s.journal.base()+1) == "" {
+		return fmt.Errorf("the log %w", errDamaged)
+	}
+	return nil
+}
+
+// load returns a file that is not the tail, and repairs the copies of it that differ.
+func (s *Set) load(ctx context.Context, sources []*Disk, name string, size int64) (merged, error) {
+	all, m, _ := s.readCopies(ctx, sources, name)
+	if int64(len(m.content)) != size {
+		if !slices.ContainsFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() == nil }) || ctx.Err() != nil {
+			return m, errNoJournal
+		}
+		return m, fmt.Errorf("%s %w", name, errDamaged)
+	}
+	for _, o := range all {
+		if !bytes.Equal(o.value, m.content) && o.Trouble() == nil && ctx.Err() == nil {
+			err := s.put(ctx, o.Disk, name, m.content)
+			m.repairs = append(m.repairs, outcome[string]{o.Disk, filepath.Join(journalDir, name), err})
+			s.o.Log.Warn().AnErr("error", err).Str("folder", o.Path).Str("file", name).
+				Msg("a copy of the metadata was incomplete or damaged, and is taken from the other disks")
+		}
+	}
+	return m, nil
+}
+
+func (s *Set) put(ctx context.Context, d *Disk, name string, content []byte) error {
+	return onAll(ctx, s.o.patience, []*Disk{d}, func(d *Disk) error {
+		return d.wrote(d.store(name, content))
+	})
+}
+
+// copyFiles copies to a disk each file that is missing there or has the wrong size.
+func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files map[string]int64) error {
+	listed := each(ctx, s.o.patience, false, []*Disk{to}, func(d *Disk) (map[string]int64, error) {
+		sizes, err := d.listJournal()
+		return sizes, d.wrote(err) // otherwise the disk would be mistaken for a full disk
+	})[0]
+	if listed.err != nil {
+		return listed.err
+	}
+	for name, size := range files {
+		if listed.value[name] == size {
+			continue
+		}
+		sources = slices.DeleteFunc(slices.Clone(sources), func(d *Disk) bool { return d.Trouble() != nil })
+		m, err := s.load(ctx, sources, name, size)
+		if err == nil {
+			err = s.put(ctx, to, name, m.content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// completeCopies brings the copies on the disks up to date, and returns the disks on which it has succeeded. The copies
+// must not contain files of any other journal. The caller holds s.writing.
+func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
+	j := &s.journal
+	behind := slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool {
+		if j.current[d] {
+			return true
+		}
+		// If no copy has a good version of a file, the disk is as good as the others. A new base repairs that.
+		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.files)
+		if errors.Is(err, errDamaged) && slices.Contains(s.auth.state.Journal, d.ID()) {
+			s.damagedAt.Store(j.last)
+			err = nil
+		}
+		return err != nil
+	})
+	if len(behind) == 0 {
+		return j.currentOf(disks)
+	}
+	tail, name, content := j.tail, filepath.Join(journalDir, j.tail), padded(j.content)
+	for _, o := range each(ctx, s.o.patience, false, behind, func(d *Disk) (bool, error) {
+		d.closeLog()
+		err := d.store(tail, content) // a failed sync may have left the right bytes only in the cache
+		if isFull(err) {
+			if has, _ := uncached.ReadFileIn(d.root, name); bytes.Equal(has, content) {
+				err = syncFile(d.root, name)
+			}
+		}
+		return true, d.wrote(err)
+	}) {
+		if j.current[o.Disk] = o.err == nil; o.err == nil {
+			s.prune([]*Disk{o.Disk})
+		}
+	}
+	return j.currentOf(disks)
+}
+
+func (j *journal) currentOf(disks []*Disk) []*Disk {
+	return slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return !j.current[d] })
+}
+
+// prune starts to delete the files of copies that are not part of the journal. The caller holds s.writing.
+func (s *Set) prune(disks []*Disk) {
+	keep := s.journal.names()
+	for _, d := range disks {
+		d.start(func() { _ = d.keepOnly(keep) }) // what is left now is deleted the next time
+	}
+}
+
+// keepOnly is an operation that deletes all files of a copy except those in keep. The last part of a base marks the
+// base as complete, so that part is durably deleted before any other.
+func (d *Disk) keepOnly(keep []string) error {
+	has, err := d.listJournal()
+	for _, name := range keep {
+		delete(has, name)
+	}
+	for name := range has {
+		if strings.HasSuffix(name, lastPart) {
+			err = errors.Join(err, d.root.Remove(filepath.Join(journalDir, name)), syncFile(d.root, journalDir))
+			delete(has, name)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for name := range has {
+		err = errors.Join(err, d.root.Remove(filepath.Join(journalDir, name)))
+	}
+	return err
+}
+
+// eraseJournal is an operation that deletes the disk's copy of the journal. No committed label may name that copy.
+func (d *Disk) eraseJournal() error {
+	d.closeLog()
+	if _, err := d.root.Stat(journalDir); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := d.root.RemoveAll(journalDir); err != nil {
+		return d.wrote(err)
+	}
+	return d.wrote(syncFile(d.root, "."))
+}
+
+// addCopies copies the journal to more disks until there are enough copies. leaving is the id of a disk whose copy does
+// not count, or "". Appends continue during the copying.
+func (s *Set) addCopies(ctx context.Context, leaving string) error {
+	if err := s.copying.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.copying.Unlock()
+	for {
+		if err := s.writing.LockContext(ctx); err != nil {
+			return err
+		}
+		to, sources, files := s.nextCopy(leaving), s.copies(), maps.Clone(s.journal.files)
+		if to == nil {
+			s.writing.Unlock()
+			return nil
+		}
+		var erased error
+		to.start(func() { erased = to.eraseJournal() }) // before replaceCopies can choose the same disk
+		s.writing.Unlock()
+		if err := onAll(ctx, s.o.patience, []*Disk{to}, func(*Disk) error { return erased }); err != nil {
+			return err
+		}
+		err := s.copyFiles(ctx, to, sources, files)
+		if errors.Is(err, errDamaged) && s.replaced(ctx, slices.Collect(maps.Keys(files))...) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		err = s.change(ctx, func(next *state) {
+			if !slices.Contains(next.Journal, to.ID()) {
+				next.Journal = append(next.Journal, to.ID())
+			}
+		})
+		if err != nil || !slices.Contains(s.committed().Journal, to.ID()) {
+			return err
+		}
+	}
+}
+
+// nextCopy returns the disk with the most room for another copy, nil if none is needed or possible now.
+func (s *Set) nextCopy(leaving string) (to *Disk) {
+	now := s.auth.state.clone()
+	now.drop(leaving)
+	var free []*Disk
+	if s.durable() && len(now.Journal) < wantedCopies(len(now.Members), s.o.Parity) {
+		free = s.spares(now)
+	}
+	if len(free) > 0 {
+		if to = roomiest(free); s.journal.fitsOn(to) {
+			s.journal.makeRoomOn(to)
+			delete(s.journal.current, to)
+		} else {
+			to = nil
+		}
+	}
+	short := len(now.Journal) < s.fewestCopies(now)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.noRoomForCopy = to == nil && len(free) > 0
+	s.short = s.noRoomForCopy && short
+	return to
+}
+
+// roomiest returns the first of the disks with the most free space.
+func roomiest(disks []*Disk) *Disk {
+	best, most := disks[0], uint64(0)
+	for _, d := range disks {
+		if _, free := d.Space(); free > most {
+			best, most = d, free
+		}
+	}
+	return best
+}
+
+// The copies are compared some time after the start, and then every week.
+const (
+	firstScrub    = 10 * time.Minute
+	scrubInterval = 7 * 24 * time.Hour
+)
+
+// keepCopies replaces lost copies of the journal, and scrubs them, until ctx ends.
+func (s *Set) keepCopies(ctx context.Context) {
+	due, pause := time.Now().Add(firstScrub), tendInterval
+	for ticks.Sleep(ctx, pause) {
+		s.findDeleted(ctx)
+		err := s.addCopies(ctx, "")
+		if err == nil && time.Now().After(due) {
+			due = time.Now().Add(scrubInterval)
+			_, err = s.Journal(ctx).Scrub() // it logs the damage
+		}
+		if pause = min(2*pause, shortestPause); err == nil || ctx.Err() != nil {
+			pause = tendInterval
+			continue
+		}
+		s.o.Log.Error().Err(err).Msg("could not copy the metadata, will retry")
+		if errors.Is(err, errDamaged) {
+			s.noteDamaged(ctx)
+		}
+	}
+}
+
+// noteDamaged asks for a new base, because a file is damaged in all copies.
+func (s *Set) noteDamaged(ctx context.Context) {
+	if s.writing.LockContext(ctx) == nil {
+		s.damagedAt.Store(s.journal.last)
+		s.writing.Unlock()
+	}
+}
+
+// findDeleted completes the copies in which another program has deleted or replaced files. Append does not notice that,
+// because its file stays open. findDeleted accesses the disks only if an entry was appended since its last check.
+func (s *Set) findDeleted(ctx context.Context) {
+	if s.writing.LockContext(ctx) != nil {
+		return
+	}
+	defer s.writing.Unlock()
+	if s.journal.listed == s.journal.last || !s.durable() {
+		return
+	}
+	var again atomic.Bool
+	names := s.journal.names()
+	s.onCopies(ctx, true, func(d *Disk) error {
+		err := d.checkFiles(names)
+		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+			again.Store(true) // that says nothing about the disk
+			return nil
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return d.wrote(err)
+		}
+		s.o.Log.Warn().Err(err).Str("folder", d.Path).
+			Msg("files of the metadata were deleted or replaced, and are written again")
+		return err
+	})
+	if !again.Load() {
+		s.journal.listed = s.journal.last
+	}
+	if !s.durable() {
+		_ = s.settle(ctx, nil) // tend tries again, and keeps the error
+	}
+}
+
+// checkFiles is an operation that returns fs.ErrNotExist if a copy lacks one of the files, or if records have gone to
+// a file that was replaced. It is much cheaper than listJournal.
+func (d *Disk) checkFiles(names []string) error {
+	if d.noteReplacedLog(); d.logReplaced {
+		d.logReplaced = false
+		return fmt.Errorf("a log file was replaced: %w", fs.ErrNotExist)
+	}
+	dir, err := d.root.Open(journalDir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	has, err := dir.Readdirnames(0)
+	slices.Sort(has)
+	for _, name := range names {
+		if _, found := slices.BinarySearch(has, name); !found && err == nil {
+			return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
+		}
+	}
+	return err
+}
+
+// noteReplacedLog is an operation that sets logReplaced if the path of the open log file now leads to another file.
+func (d *Disk) noteReplacedLog() {
+	if d.log == nil {
+		return
+	}
+	own, errOwn := d.log.Stat()
+	named, errNamed := d.root.Stat(filepath.Join(journalDir, filepath.Base(d.log.Name())))
+	if errOwn == nil && errNamed == nil && !os.SameFile(own, named) {
+		d.logReplaced = true
+	}
+}

@@ -1,0 +1,322 @@
+package disks
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// tendInterval is how often the folders are looked at.
+const tendInterval = 2 * time.Second
+
+// Why a folder is not used.
+var (
+	errForeign  = errors.New("it has data of another store")
+	errRemoved  = errors.New("its disk was removed from the store, but still has the keys and may have metadata")
+	errVacated  = errors.New(`its disk was removed from the store; "ozone admin disk add" uses the folder again`)
+	errClone    = errors.New("it is a copy of another disk of the store")
+	errDiverged = errors.New("its disk was given up, but has gone on as a store of its own")
+	errMinIO    = errors.New("it has data of MinIO, which only MinIO can read; " +
+		"use another folder, and copy the buckets with \"ozone s3 import\"")
+)
+
+// Run notices disks that go away, return or are replaced, and keeps enough copies of the journal, until ctx ends.
+func (s *Set) Run(ctx context.Context) {
+	var copying sync.WaitGroup
+	defer copying.Wait()
+	copying.Go(func() { s.keepCopies(ctx) })
+	for range ticks.Every(ctx, tendInterval) {
+		for _, d := range s.all() {
+			d.watch()
+		}
+		if s.admitMu.LockContext(ctx) != nil {
+			return
+		}
+		_ = s.tend(ctx) // Status has the error
+		s.admitMu.Unlock()
+	}
+}
+
+// at returns the owner of a path, nil if there is none.
+func (s *Set) at(path string) *Disk {
+	for _, d := range s.all() {
+		if d.Path == path {
+			return d
+		}
+	}
+	return nil
+}
+
+// place makes d the owner of its path.
+func (s *Set) place(d *Disk) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.IndexFunc(s.disks, func(o *Disk) bool { return o.Path == d.Path }); i >= 0 {
+		s.disks[i] = d
+	} else {
+		s.disks = append(s.disks, d)
+	}
+}
+
+func (d *Disk) become(id string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.id = id
+}
+
+// tend examines the folders that have changed, admits those that belong to the store, and updates the labels.
+func (s *Set) tend(ctx context.Context) error {
+	for _, d := range s.all() {
+		if next := d.successor(); next != nil {
+			s.place(next)
+			next.start(func() { _ = next.examine(&s.o) }) // it keeps its error, and a later round finds the result
+		}
+	}
+	for _, d := range s.answering() {
+		if d.ID() == "" {
+			s.admit(ctx, d)
+		}
+	}
+	err := s.change(ctx, func(next *state) {
+		for i, m := range next.Members {
+			for _, d := range s.working([]string{m.ID}) {
+				next.Members[i] = s.describe(d, m)
+			}
+		}
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stuck = err
+	return err
+}
+
+// describe returns m, updated with the current details of its working disk d.
+func (s *Set) describe(d *Disk, m Member) Member {
+	m.Path, m.Mount, m.Added, m.Lost = d.Path, d.mount, !slices.Contains(s.o.Paths, d.Path), nil
+	if m.Nodes == nil && d.node != "" {
+		m.Nodes = []string{d.node}
+	}
+	return m
+}
+
+// admit decides whether an examined folder returns as a member, joins as a new member, or stays unused.
+func (s *Set) admit(ctx context.Context, d *Disk) {
+	why := s.checkReturn(ctx, d)
+	if why == nil {
+		if err := s.equip(ctx, d, d.label.Disk); err != nil {
+			d.Fail(err)
+		}
+		return
+	}
+	old := s.missing(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
+	if old == "" {
+		old = s.missing(func(m Member) bool { return m.Path == d.Path })
+	}
+	now := s.committed()
+	switch former := now.former(&d.contents); {
+	case former != nil && former.Successor != "": // the successor may be a mistake, or may not be filled yet
+		why = s.checkAddable(d)
+	case d.label.Generation > 0:
+	case d.blank() && !d.markedNew && now.vacated(d.Path): // it may have been erased to be given away
+		why = errVacated
+	case d.blank() && !d.minIO:
+		why = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members))
+	case old != "": // its label is damaged, or it was missing when the store got its labels
+		why = s.checkAddable(d)
+	}
+	if why != nil {
+		d.end(why, false)
+	} else if err := s.join(ctx, d, old); err != nil {
+		d.Fail(err)
+	}
+}
+
+// checkReturn returns nil if d is a member and no other folder is in use as the same member.
+func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
+	if err := s.writing.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.writing.Unlock()
+	if err := s.checkLabel(d.label); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(s.all(), func(o *Disk) bool { return o.ID() == d.label.Disk && o.Ended() == nil }) {
+		return errClone
+	}
+	s.auth.meet(d.label)
+	return nil
+}
+
+// checkLabel returns nil if the label belongs to a member whose history has not diverged from this server's.
+func (s *Set) checkLabel(l label) error {
+	now := s.auth.state
+	m := now.member(l.Disk)
+	switch {
+	case l.Store != now.Store:
+		return errForeign
+	case m == nil && !slices.Contains(now.Before, l.Disk):
+		return errRemoved
+	case l.Recovery > now.Recovery,
+		m != nil && m.Lost != nil && l.Recovery != now.Recovery && l.compare(*m.Lost) > 0:
+		return errDiverged
+	}
+	return nil
+}
+
+// checkAddable returns an error if a folder has data that must not become part of the store.
+func (s *Set) checkAddable(d *Disk) error {
+	now := s.committed()
+	switch former := now.former(&d.contents); {
+	case d.minIO:
+		return errMinIO
+	case d.label.Generation > 0 && d.label.Store != now.Store, d.cluster != "" && d.cluster != now.Cluster:
+		return errForeign
+	case d.label.Generation == 0 || d.label.Recovery == now.Recovery:
+	case former == nil:
+		return errors.New("it has data from before a recovery, which may not fit the store; " +
+			"keep the disk while \"ozone admin status\" says that objects are missing")
+	case d.label.compare(former.Until) > 0:
+		return errDiverged
+	}
+	for _, m := range now.Members {
+		if slices.Contains(m.Nodes, d.node) && len(s.working([]string{m.ID})) > 0 {
+			return errClone
+		}
+	}
+	return d.checkNames()
+}
+
+// missing returns the id of the first member that matches and whose disk is gone, "" if there is none.
+func (s *Set) missing(matches func(Member) bool) string {
+	for _, m := range s.committed().Members {
+		here := func(d *Disk) bool { return d.ID() == m.ID && d.Ended() == nil }
+		if matches(m) && !slices.ContainsFunc(s.all(), here) {
+			return m.ID
+		}
+	}
+	return ""
+}
+
+// equip prepares a disk for its use as a member.
+func (s *Set) equip(ctx context.Context, d *Disk, id string) error {
+	err := onAll(ctx, s.o.patience, []*Disk{d}, s.furnish)
+	if err == nil {
+		d.become(id)
+	}
+	return err
+}
+
+// join makes a disk a new member, in place of the member old unless that is "". A former member gets a
+// new id like any other disk, because its vote and its journal are outdated, but it keeps its datanodes.
+func (s *Set) join(ctx context.Context, d *Disk, old string) error {
+	if now := s.committed(); old == "" && len(now.Members) >= Most {
+		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", Most)
+	}
+	id, was := newID(), *cmp.Or(s.committed().former(&d.contents), &Former{})
+	d.label = label{Disk: id, state: state{Store: s.committed().Store}}
+	if err := s.equip(ctx, d, id); err != nil {
+		return err
+	}
+	err := s.change(ctx, func(next *state) {
+		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == was.ID })
+		if m := next.member(old); m != nil && slices.Contains(m.Nodes, d.node) { // only its label was damaged
+			next.drop(old)
+		}
+		next.retire(old, id)
+		next.Members = append(next.Members, s.describe(d, Member{ID: id, Nodes: was.Nodes, Returned: was.ID != ""}))
+	})
+	if err == nil {
+		s.o.Log.Warn().Str("folder", d.Path).Bool("returned", was.ID != "").Msg("a disk has joined the store")
+	}
+	return err
+}
+
+// Welcomed records that om has the datanodes of a member in service again, see Member.Returned.
+func (s *Set) Welcomed(ctx context.Context, id string) error {
+	return s.change(ctx, func(next *state) {
+		if m := next.member(id); m != nil {
+			m.Returned = false
+		}
+	})
+}
+
+func (s *state) drop(id string) {
+	s.Members = slices.DeleteFunc(s.Members, func(m Member) bool { return m.ID == id })
+	s.Journal = slices.DeleteFunc(s.Journal, func(other string) bool { return other == id })
+}
+
+// Add makes a folder a disk of the store. It takes the place of a missing member that had the same path. Without force,
+// a folder that is new to the store must be empty and on a disk of its own.
+func (s *Set) Add(ctx context.Context, path string, force bool) error {
+	if err := s.admitMu.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.admitMu.Unlock()
+	before, d := s.at(path), &Disk{Path: path, pause: shortestPause}
+	if before != nil && before.ID() != "" && before.Ended() == nil {
+		return nil
+	} else if before != nil { // wait for its lock
+		before.end(errors.New("it is being examined again"), true)
+		_ = onAll(ctx, s.o.patience, []*Disk{before}, func(*Disk) error { return nil })
+	}
+	err := onAll(ctx, s.o.patience, []*Disk{d}, func(d *Disk) error { return d.examine(&s.o) })
+	if err == nil {
+		err = s.add(ctx, d, force)
+	} else if ctx.Err() == nil {
+		err = ozerr.Wrap(ozerr.InvalidRequest, err, "the folder cannot be used")
+	}
+	if err != nil {
+		d.Fail(err) // if it owns its path by now, the folder is tried again
+	}
+	return err
+}
+
+func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
+	switch err := s.checkReturn(ctx, d); {
+	case err == nil:
+		s.place(d)
+		return errors.Join(s.equip(ctx, d, d.label.Disk), s.tend(ctx))
+	case errors.Is(err, errDiverged), errors.Is(err, errClone):
+		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
+	}
+	if err := s.checkAddable(d); err != nil {
+		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
+	}
+	err := cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), s.committed().Members))
+	if err != nil && d.blank() && !force {
+		return ozerr.New(ozerr.InvalidRequest, "%s: %v (\"ozone admin disk add --force\" uses it all the same)",
+			d.Path, err)
+	}
+	s.place(d)
+	return s.join(ctx, d, s.missing(func(m Member) bool { return m.Path == d.Path }))
+}
+
+// Remove takes a member out of the store at once. If it has a copy of the journal, another disk gets one first.
+func (s *Set) Remove(ctx context.Context, id string) error {
+	if err := s.admitMu.LockContext(ctx); err != nil {
+		return err
+	}
+	defer s.admitMu.Unlock()
+	if len(s.committed().Members) <= Fewest {
+		return ozerr.New(ozerr.InvalidRequest, "a store on several disks needs at least %d; replace the disk", Fewest)
+	}
+	if err := s.addCopies(ctx, id); err != nil {
+		return err
+	}
+	if err := s.change(ctx, func(next *state) { next.retire(id, "") }); err != nil {
+		return fmt.Errorf("remove the disk: %w", err)
+	}
+	for _, d := range s.all() {
+		if d.ID() == id {
+			d.end(errRemoved, false)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package disks
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+)
+
+// Status describes the disks of a store.
+type Status struct {
+	Disks         []Info // the members, then the folders that are not used
+	Former        []Former
+	Stuck         error // why nothing can be written, nil if it can
+	NoRoomForCopy bool  // the journal lacks a copy because no disk has room for it
+	Damaged       bool  // no copy has all of the journal; om is asked for a new base with its next entry
+	// Bearable is the number of disk losses that the store is designed to survive.
+	Bearable int
+	// The journal lacks copies although enough disks work, usually because they are being made.
+	FewCopies bool
+	// Unnamed lists the paths of members that are not in Options.Paths and that checkNoneAdded may fail to find. It is
+	// set only if the other members number at most Bearable, so that all of them could be lost.
+	Unnamed []string
+}
+
+// Info describes a member. If ID is empty, it describes an unused folder.
+type Info struct {
+	Member
+	Trouble        error // why it cannot be used
+	Journal        bool  // it has a copy of the journal
+	Capacity, Free uint64
+}
+
+// Status returns the state of all disks without accessing them.
+func (s *Set) Status() Status {
+	s.mu.Lock()
+	now, st := s.state, Status{Former: s.state.Former, Stuck: s.whyStuck(), NoRoomForCopy: s.noRoomForCopy}
+	s.mu.Unlock()
+	st.Damaged = s.damagedAt.Load() > 0
+	inUse := s.InUse()
+	copies := wantedCopies(len(now.Members), s.o.Parity)
+	st.FewCopies, st.Bearable = len(now.Journal) < min(len(inUse), copies), copies-1
+	for _, m := range now.Members {
+		if m.Added && m.Path != m.Mount && filepath.Dir(m.Path) != m.Mount {
+			st.Unnamed = append(st.Unnamed, m.Path)
+		}
+		info := Info{Member: m, Trouble: s.whyMissing(m)}
+		for _, d := range s.working([]string{m.ID}) {
+			info.Trouble, info.Journal = nil, slices.Contains(now.Journal, m.ID)
+			info.Capacity, info.Free = d.Space()
+		}
+		st.Disks = append(st.Disks, info)
+	}
+	if len(now.Members)-len(st.Unnamed) >= copies {
+		st.Unnamed = nil
+	}
+	for _, d := range s.all() {
+		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
+		if err := d.Trouble(); err != nil && !listed {
+			if now.vacated(d.Path) && !errors.Is(err, errRemoved) { // the disk may have been lost, or still be broken
+				err = errVacated
+			}
+			st.Disks = append(st.Disks, Info{Member: Member{Path: d.Path}, Trouble: err})
+		}
+	}
+	return st
+}
+
+// Limits returns Stuck and NoRoomForCopy of the Status, at less cost.
+func (s *Set) Limits() (noRoomForCopy bool, stuck error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.noRoomForCopy, s.whyStuck()
+}
+
+// whyStuck returns why changes are refused. The caller holds s.mu.
+func (s *Set) whyStuck() error {
+	if s.stuck == nil && s.short {
+		return ErrFull
+	}
+	return s.stuck
+}
+
+// Cluster returns the id that SetNodes has recorded.
+func (s *Set) Cluster() string { return s.committed().Cluster }
+
+// Removed reports whether the trouble of a folder is that its disk was removed from the store.
+func (i Info) Removed() bool {
+	return errors.Is(i.Trouble, errRemoved) || errors.Is(i.Trouble, errVacated)
+}
+
+// whyMissing returns the trouble of a member that does not work.
+func (s *Set) whyMissing(m Member) error {
+	d := s.at(m.Path)
+	isThere := func(o Member) bool { return o.ID != m.ID && (o.ID == d.ID() || slices.Contains(o.Nodes, d.node)) }
+	switch {
+	case d == nil:
+		return errors.New("it is in none of the folders")
+	case errors.Is(d.Trouble(), errRemoved):
+		return errors.New(`the folder has another disk, which was removed; "ozone admin disk add" takes it back`)
+	case d.Trouble() != nil:
+		return d.Trouble()
+	case slices.ContainsFunc(s.committed().Members, isThere):
+		return errors.New("the folder has another disk of the store")
+	case d.ID() == "" && d.node == "":
+		return cmp.Or(d.checkEmpty(), errors.New("the folder is empty"))
+	case d.ID() == "" && d.cluster != "":
+		return errors.New("the folder has an earlier disk, or its label is damaged; keep it, its data may be needed")
+	}
+	return errors.New("the folder does not have its label")
+}
+
+// JournalBytes returns the size of one copy of the journal.
+func (s *Set) JournalBytes(ctx context.Context) (bytes int64, err error) {
+	err = s.Journal(ctx).durably(func(files *journal) error {
+		base, log := files.sizes()
+		bytes = base + log
+		return nil
+	})
+	return bytes, err
+}
+
+// Roomiest returns the disk in use with the most free space, or nil if no disk works. The disk at the path avoid is
+// chosen only if there is no other.
+func (s *Set) Roomiest(avoid string) *Disk {
+	disks := s.InUse()
+	if len(disks) > 1 {
+		disks = slices.DeleteFunc(disks, func(d *Disk) bool { return d.Path == avoid })
+	}
+	if len(disks) == 0 {
+		return nil
+	}
+	return roomiest(disks)
+}

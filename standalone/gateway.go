@@ -1,0 +1,88 @@
+package standalone
+
+import (
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/s3g"
+)
+
+// gatewaySettings returns the settings of the gateway, with the key files in dir.
+func (c *Cluster) gatewaySettings(dir string) (*conf.Config, error) {
+	keyFile, err := c.encryptionKeys(dir)
+	if err != nil {
+		return nil, err
+	}
+	must := map[string]string{"ozone.s3g.http-address": net.JoinHostPort(c.opts.Host, strconv.Itoa(c.opts.S3Port))}
+	if c.opts.S3Address != "" {
+		must = map[string]string{"ozone.s3g.http-address": c.opts.S3Address,
+			"mini.s3g.console.address": c.opts.ConsoleAddress}
+		if c.opts.Conf.String("mini.s3g.tls.cert.file") != "" {
+			must["ozone.s3g.http-address"], must["ozone.s3g.https-address"] = "", c.opts.S3Address
+		}
+	}
+	if c.Secure() {
+		must["ozone.admin.key.file"] = c.adminKeyIn(dir)
+	}
+	return c.settings(must, map[string]string{
+		"ozone.s3g.webadmin.http-address": net.JoinHostPort(c.opts.Host, "0"),
+		"ozone.s3g.https-address":         net.JoinHostPort(c.opts.Host, "9879"),
+		"ozone.s3g.sse.key.file":          keyFile,
+	})
+}
+
+// gatewayConfig reads the gateway's keys from any disk.
+func (c *Cluster) gatewayConfig() (settings *conf.Config, cfg s3g.Config, err error) {
+	err = c.fromAnyFolder(func(dir string) (err error) {
+		if settings, err = c.gatewaySettings(dir); err == nil {
+			cfg, err = s3g.FromConf(settings)
+		}
+		return err
+	})
+	return settings, cfg, err
+}
+
+func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error) {
+	if !c.several() {
+		c.noteSSEKey()
+	}
+	if err := c.startBackup(settings, cfg.AdminKey); err != nil {
+		return err
+	}
+	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
+	if c.disks != nil {
+		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
+	}
+	if c.s3g, err = s3g.Open(cfg, c.client, c.log("s3g")); err == nil {
+		c.parts = append(c.parts, c.s3g.Close)
+	}
+	return err
+}
+
+// Running returns how many S3 requests are in progress.
+func (c *Cluster) Running() int { return c.s3g.Running() }
+
+// Endpoint returns the URL of S3.
+func (c *Cluster) Endpoint() string {
+	if c.s3g.HTTPAddr() == "" {
+		return "https://" + c.s3g.HTTPSAddr()
+	}
+	return "http://" + c.s3g.HTTPAddr()
+}
+
+// Console returns the URL of the web console, or "" if it is off.
+func (c *Cluster) Console() string {
+	switch {
+	case !c.opts.Conf.Bool("mini.s3g.console.enabled"):
+		return ""
+	case c.s3g.ConsoleAddr() == "":
+		return c.Endpoint()
+	}
+	scheme, _, _ := strings.Cut(c.Endpoint(), ":")
+	return scheme + "://" + c.s3g.ConsoleAddr()
+}
+
+// GatewayPages returns the URL of the gateway's web pages, or "" if they are off.
+func (c *Cluster) GatewayPages() string { return pages(c.s3g.AdminAddr()) }

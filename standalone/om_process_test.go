@@ -1,0 +1,50 @@
+package standalone
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rs/zerolog"
+)
+
+// Go's runtime writes a line in many pieces.
+func TestOutputOfOMInPieces(t *testing.T) {
+	var logged strings.Builder
+	o := &omOutput{log: zerolog.New(&logged).Level(zerolog.WarnLevel)}
+	for _, piece := range []string{"SCHED ", "0", "ms: gomaxprocs=", "2", "\n", "\npanic: ", "it ", "broke"} {
+		if n, err := o.Write([]byte(piece)); n != len(piece) || err != nil {
+			t.Fatal(n, err)
+		}
+	}
+	if err := o.explain(nil); !strings.HasSuffix(err.Error(), ": panic: it broke") || strings.Count(logged.String(), "\n") != 1 {
+		t.Errorf("%v, and in the log:\n%s", err, &logged)
+	}
+}
+
+// shortLived is the value of asOM for reportReadyAndEnd.
+const shortLived = "short-lived"
+
+// reportReadyAndEnd acts like an om whose disk fails just after its start.
+func reportReadyAndEnd() {
+	if conn, err := connOf(4); err == nil {
+		_, _ = newLink(conn).do(call{Method: "Ready", Addresses: [2]string{"127.0.0.1:1", "127.0.0.1:1"}})
+	}
+	os.Exit(1)
+}
+
+// The start of the server goes on with the next om.
+func TestOMEndsWhenItIsReady(t *testing.T) {
+	t.Parallel()
+	o, oms := Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}}, 0
+	o.OM = func() *exec.Cmd {
+		cmd := omCommand()
+		if oms++; oms == 1 {
+			cmd.Env = []string{asOM + "=" + shortLived}
+		}
+		return cmd
+	}
+	start(t, o)
+}
