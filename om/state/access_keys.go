@@ -15,8 +15,8 @@ type AccessKey struct {
 	Version uint64 // of the user's document, 0 without one
 }
 
-// FindAccessKey returns the access key with this id. The id is the name of a user with a secret, or
-// that of an access key in a user's document. An inactive key is found only on request.
+// FindAccessKey returns the access key with this id. The id is the name of a user with a secret, or that of
+// an access key in a user's document. An inactive key is found only if alsoInactive is set.
 func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 	if u := table.Users.Get(tx, []byte(id)); u != nil {
 		version := table.IAM.Get(tx, []byte(userDocument+id)).GetVersion()
@@ -62,7 +62,7 @@ func iamAccessKey(tx *table.Txn, id string) (*ompb.IAMDocument, *ompb.AccessKey)
 	return nil, nil
 }
 
-// keepSecrets gives existing access keys their secrets, which gateways do not send.
+// keepSecrets copies the stored secrets of existing access keys into the documents, because gateways omit them.
 func (c *call) keepSecrets(documents []*ompb.IAMDocument) {
 	for _, d := range documents {
 		for _, k := range d.Keys {

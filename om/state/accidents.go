@@ -89,7 +89,7 @@ func commonFolder(a, b string) string {
 	}
 }
 
-// forgetSmallAccidents shortens a list to a number of accidents. The latest ones stay, whatever their size.
+// forgetSmallAccidents drops the smallest accidents until keep remain. latest is how many of the newest are exempt.
 func forgetSmallAccidents(list *ompb.AccidentList, keep, latest int) {
 	for len(list.Accidents) > keep {
 		smallest := slices.MinFunc(list.Accidents[:len(list.Accidents)-latest], func(a, b *ompb.Accident) int {

@@ -51,7 +51,7 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// Paused reports whether the store was restored, and must not act on its own yet.
+// Paused reports whether the store was restored from a backup and is waiting for "ozone backup resume".
 func Paused(tx *table.Txn) bool { return table.Restore.Get(tx, nil).GetPaused() }
 
 func (c *call) resumeAfterRestore(*ompb.ResumeAfterRestore) (*ompb.Response, error) {

@@ -104,8 +104,8 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 	return append(added, p), err
 }
 
-// withoutAppends removes from a complete version what was appended to it after the raft index at, and
-// returns it. Of the checksums of an object with parts, only CRCs remain.
+// withoutAppends truncates k to its content at the raft index at, and returns k, which must have all its
+// blocks and parts. If the truncated object is a multipart object, it loses all checksums except CRCs.
 func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	n := appendsAfter(k, at)
 	if n < 0 {

@@ -120,7 +120,7 @@ func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 		}
 		table.References.Delete(c.tx, row)
 		r, ok := c.blockRow(id)
-		if !ok || r.refs == 0 { // the count was wrong, which the status has shown (blocks_in_use.go)
+		if !ok || r.refs == 0 { // the count disagrees with the reference rows; see blocks_in_use.go
 			continue
 		}
 		r.refs--
@@ -131,8 +131,8 @@ func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 	}
 }
 
-// moveReferences replaces a reference of the blocks with another one. The number of references stays, so the rows of
-// the blocks are not even read. A reference that is missing cannot be moved: its block gets a new one.
+// moveReferences replaces the reference from with the reference to in each block. The reference counts do
+// not change, so the block rows are not read. A block that lacks the old reference still gets the new one.
 func (c *call) moveReferences(from, to reference, bs []*commonpb.Block) {
 	for _, b := range uniqueBlocks(bs) {
 		if row := append(idOf(b).row(), from...); table.References.Has(c.tx, row) {

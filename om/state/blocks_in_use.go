@@ -71,7 +71,7 @@ func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Se
 	}
 }
 
-// countReferences returns each block of sorted reference rows once, with the number of its rows.
+// countReferences groups sorted reference rows by block, and yields each block with its number of references.
 func countReferences(references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
 	return func(yield func(BlockUse) bool) {
 		var u BlockUse

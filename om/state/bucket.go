@@ -26,7 +26,7 @@ func (c *call) bucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketIn
 	return proto.CloneOf(b), err
 }
 
-// sharedBucket is bucket for callers that do not change the result.
+// sharedBucket is like bucket, but does not copy the result. The caller must not modify it.
 func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketInfo, error) {
 	volume, name := ref.GetVolume(), ref.GetBucket()
 	if volume == "" {
@@ -59,7 +59,7 @@ func (c *call) bucketRow(volume, name string) *ompb.BucketInfo {
 	return proto.CloneOf(c.sharedBucketRow(volume, name))
 }
 
-// sharedBucketRow is bucketRow for callers that do not change the result.
+// sharedBucketRow is like bucketRow, but does not copy the result. The caller must not modify it.
 func (c *call) sharedBucketRow(volume, name string) *ompb.BucketInfo {
 	if strings.IndexByte(volume, 0) >= 0 || strings.IndexByte(name, 0) >= 0 { // they could match another row
 		return nil
@@ -170,7 +170,7 @@ func (c *call) s3NameAvailable(name string) bool {
 	return bucketname.ValidS3(name) && !table.S3Names.Has(c.tx, []byte(name))
 }
 
-// setS3Name gives a bucket a name in S3, in place of the one that it had there.
+// setS3Name sets or replaces the name under which S3 clients see a bucket.
 func (c *call) setS3Name(b *ompb.BucketInfo, name string) error {
 	switch {
 	case b.S3 && b.S3Name() == name:

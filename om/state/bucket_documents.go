@@ -13,8 +13,8 @@ import (
 // documentKinds are the kinds of documents that SetBucket and CreateBucket accept.
 var documentKinds = []string{"policy", "cors", "lifecycle", "tagging", "notification", "website", "logging"}
 
-// maxDocument is the maximum size of a document, which is one row. AWS's limits are lower: a
-// policy of 20 KiB, CORS rules of 64 KiB, 1000 lifecycle rules. In the history, the row has rules of replication too.
+// maxDocument is the maximum size of a document, which is one row. AWS's limits are lower: a policy of 20 KiB,
+// CORS rules of 64 KiB, 1000 lifecycle rules. In the settings history, replication rules share the row.
 const maxDocument = table.MaxValue - maxRuleBytes - 4<<10
 
 // checkDocument checks kind, size and format of a document.
@@ -31,7 +31,7 @@ func checkDocument(d *ompb.BucketDocument) error {
 func checkDocumentSize(d *ompb.BucketDocument) error {
 	n := len(d.GetContent())
 	for name, id := range d.GetPrincipals() {
-		n += len(name) + len(id) + 8 // bytes around them
+		n += len(name) + len(id) + 8 // 8 for the protobuf framing
 	}
 	return checkSize("document", n, maxDocument)
 }

@@ -53,7 +53,7 @@ func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb
 	if err = cmp.Or(c.checkSnapshotName(b, s.Name), checkShort(s.Schedule), err); err != nil {
 		return nil, err
 	}
-	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" { // clients cannot write to its folders
+	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" { // scheduled names are reserved
 		return nil, err
 	}
 	h := c.history(b)

@@ -190,6 +190,6 @@ func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
 // writer returns the actor who has made a version the current one.
 func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }
 
-// author returns the actor who has added a version to its key. The writer can differ from the author if the removal of
-// newer versions has made the version current again.
+// author returns the actor who added a version to its key. The author can differ from the writer if someone
+// else made the version current again by removing newer versions.
 func author(v *ompb.KeyInfo) string { return cmp.Or(v.AddedBy, writer(v)) }

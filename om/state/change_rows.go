@@ -38,7 +38,7 @@ func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *omp
 	}
 }
 
-// storeVersion writes the row of a version that the key does not have.
+// storeVersion writes the rows of a version that is being added to its key.
 func (c *call) storeVersion(b *ompb.BucketInfo, v *ompb.KeyInfo, newest bool) {
 	v.Latest = newest
 	rows, row := rowOf(b, v)
@@ -82,7 +82,7 @@ func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
 	}
 	c.unindexVersionID(b, v)
 	table.Versions.Move(c.tx, versionRow(b, v.Key, orderOf(v)), table.Keys, row)
-	if v = table.Keys.Brief(c.tx, row); v == nil { // after an error of the storage
+	if v = table.Keys.Brief(c.tx, row); v == nil { // after a storage error
 		return
 	}
 	v.AddedBy = author(v)
@@ -117,7 +117,7 @@ func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// writeInPlace writes a version that has got new tags, a new ACL, a new lock, its former id or an append.
+// writeInPlace stores a change to an existing version: new tags, a new ACL or lock, a restored id, or an append.
 func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
 	rows, row := rowOf(b, e.old)
 	if e.appended != nil {

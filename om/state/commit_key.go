@@ -10,12 +10,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// keyResponse returns the response to a change, and makes k brief.
+// keyResponse returns the response to a change of a key. It clears some fields of k; see brief.
 func keyResponse(b *ompb.BucketInfo, k *ompb.KeyInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Bucket: briefBucket(b), Key: brief(k)}}}
 }
 
-// changeKey makes edits, and returns the response with the new version of the first one.
+// changeKey applies the edits, and returns a response that describes the new version of the first edit.
 func (c *call) changeKey(b *ompb.BucketInfo, why cause, edits ...edit) (*ompb.Response, error) {
 	if err := c.change(b, why, edits...); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 	return b
 }
 
-// brief clears the fields of k that only om needs, and those that can be large, because responses are stored as rows.
+// brief clears the internal and the potentially large fields of k, because responses are stored as rows.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	k.Blocks, k.Parts, k.Acl, k.Appends, k.LockChanges = nil, nil, nil, nil, nil
 	k.Latest, k.Imported, k.Replicated, k.Writer, k.AddedBy, k.ByUndo = false, false, false, "", "", false

@@ -43,7 +43,7 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if err != nil {
 		return nil, err
 	}
-	if err := c.reserveMoves(blocks - len(k.Blocks)); err != nil { // those of the parts that are not listed
+	if err := c.reserveMoves(blocks - len(k.Blocks)); err != nil { // the blocks of the unlisted parts
 		return nil, err
 	}
 	response, err := c.writeVersion(b, write{

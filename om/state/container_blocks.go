@@ -25,8 +25,8 @@ func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBl
 	}
 }
 
-// BlocksSince returns, in order, the blocks that are in use and were not at an index, with their containers.
-// There may be older ones among them. With index 0 it returns all that are in use.
+// BlocksSince yields, in order, the blocks that have come into use since a raft index, each with its
+// container id. The result may include older blocks too. With index 0, it yields all blocks in use.
 func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
 		for u := range joinUses(tx, table.Blocks.WrittenSince(tx, index), table.References.WrittenSince(tx, index)) {

@@ -54,7 +54,7 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if from.Id == to.Id && r.SourceKey == r.Key { // a change of a file's mode must not end the protection of its bytes
+	if from.Id == to.Id && r.SourceKey == r.Key { // a metadata update keeps the age, which protects the content
 		k.WrittenIndex, k.WrittenNs = src.WrittenIndex, src.WrittenNs
 	}
 	response, err := c.writeVersion(to, write{version: k, condition: r.Condition, event: notification.CreatedCopy})

@@ -29,7 +29,7 @@ func (c *call) listNodes(*ompb.ListNodes) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Nodes{Nodes: list}}, nil
 }
 
-// registered returns the datanodes with these ids, without those that are not registered. They must not be changed.
+// registered looks up datanodes by id, and skips unregistered ids. The caller must not modify the nodes.
 func (c *call) registered(ids []string) (list []*commonpb.Node) {
 	for _, id := range ids {
 		if n := table.Nodes.Shared(c.tx, []byte(id)).GetNode(); n != nil {

@@ -60,7 +60,7 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 		return c.change(b, why, edit{old: cur, event: why.deletionEvent(false)})
 	}
 	marker := c.newMarker(d.Key)
-	// No client has written the marker that a lifecycle rule puts over a copy, so an import may remove it.
+	// If a lifecycle rule expires an imported version, the marker counts as imported too, so an import may remove it.
 	marker.Imported = why == byLifecycle && cur.GetImported()
 	_, err := c.writeVersion(b, write{
 		version: marker, condition: d.Condition, original: original{d.MarkerId, d.ModifiedNs},
@@ -112,7 +112,7 @@ func (c *call) checkPlace(b *ompb.BucketInfo, d *ompb.KeyToDelete, v *ompb.KeyIn
 	return checkSerial(d, v)
 }
 
-// checkSerial completes Condition.if_generation, because one raft entry can contain several writes of a key.
+// checkSerial checks d.IfSerial. The generation alone is ambiguous, because one raft entry can write a key twice.
 func checkSerial(d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
 	if d.IfSerial != 0 && v != nil && v.Serial != d.IfSerial {
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since it was read")

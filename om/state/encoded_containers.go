@@ -9,9 +9,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// setContainerShards makes shards the content of a container, or replicas if the request has no encoding.
-// They replace what the container had on the nodes that the request names, and must be complete. From then
-// on the container has three replicas whenever it is not encoded.
+// setContainerShards switches a container to a new set of complete shards, or of replicas if the request
+// has no encoding. It fails if the container's nodes differ from r.Replaces. It also sets the replication
+// to THREE, which applies whenever the container is not encoded.
 func (c *call) setContainerShards(m *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
 	switch {
 	case stage(m.State) < stage(dnpb.ContainerState_QUASI_CLOSED) && r.Encoding != nil:
@@ -27,8 +27,8 @@ func (c *call) setContainerShards(m *ompb.ContainerInfo, r *ompb.SetContainerSha
 	return containerResponse(m), nil
 }
 
-// checkEncoding refuses encodings that cannot be read, and those with another number of shards than nodes.
-// Without an encoding, there must be a node with a replica.
+// checkEncoding checks that an encoding is valid and has exactly one shard for each node. A container
+// without an encoding needs at least one node.
 func checkEncoding(e *commonpb.Encoding, nodes int) error {
 	shards := uint64(e.GetData()) + uint64(e.GetParity())
 	switch {

@@ -34,8 +34,8 @@ func storedSize(e *ompb.Encryption, size uint64) uint64 {
 	return size + chunks*uint64(e.Overhead)
 }
 
-// checkEncryption checks the encryption of new data in b. It must not be nil if the bucket has
-// default encryption.
+// checkEncryption checks the encryption e of new data in b. If the bucket has default encryption, e must
+// not be nil.
 func checkEncryption(b *ompb.BucketInfo, e *ompb.Encryption) error {
 	switch {
 	case e == nil && b.Encryption != nil:

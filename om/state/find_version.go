@@ -31,12 +31,12 @@ func latest(v *ompb.KeyInfo) *ompb.KeyInfo {
 	return v
 }
 
-// current returns the complete current version of a key, or nil. In a fork, it may still be in the source.
+// current returns the complete current version of a key, or nil. A fork may read it from its source bucket.
 func (c *call) current(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	return c.versionAt(b, key, present)
 }
 
-// briefCurrent is current for callers that do not need the blocks and the parts.
+// briefCurrent is like current, but may omit the blocks and the parts.
 func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	if c.inSource(b, key) {
 		return c.current(b, key)
@@ -44,9 +44,9 @@ func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	return latest(table.Keys.Brief(c.tx, table.ObjectKey(b.Id, key)))
 }
 
-// find returns a complete version of a key, or nil. id "" stands for the current version, which is never a delete
-// marker; other ids can be those of delete markers, and may have either spelling. Latest is set for the current
-// version.
+// find returns a complete version of a key, or nil. An empty id selects the current version, which is never
+// a delete marker. Any other id may name a delete marker, and may be written with or without dashes. Latest
+// is set in the result if it is the current version.
 func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	if id == "" || (b.Versioning == "" && id == nullVersion) {
 		return c.current(b, key)

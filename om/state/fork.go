@@ -76,8 +76,8 @@ func (c *call) inSource(b *ompb.BucketInfo, key string) bool {
 	return b.Fork != nil && key > b.Fork.CopiedTo && !table.Inherited.Has(c.tx, table.ObjectKey(b.Id, key))
 }
 
-// forked turns a version of the source, or nil, into that of the fork b. It returns nil if the fork leaves the version
-// out. The serial and the generation stay, so that conditions hold whether or not the key has been copied.
+// forked converts a version of the source bucket for the fork b. It returns nil if v is nil or the fork's filter
+// excludes v. The serial and the generation are kept, so conditions work the same before and after the key is copied.
 func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	owners := b.Fork.Filter.GetOwners()
 	if v == nil || (len(owners) > 0 && !slices.Contains(owners, v.Owner)) {
@@ -92,8 +92,8 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	return v
 }
 
-// inherit copies a key to a fork before its turn, so that a change finds it there. Clients cannot see the
-// difference, so it does not matter if the change fails afterwards.
+// inherit copies a key to a fork ahead of the background copy, so that the key can be changed. Clients
+// cannot see whether a key has been copied, so it does not matter if the change fails afterwards.
 func (c *call) inherit(b *ompb.BucketInfo, key string) error {
 	if !c.inSource(b, key) {
 		return nil
@@ -105,7 +105,7 @@ func (c *call) inherit(b *ompb.BucketInfo, key string) error {
 	return nil
 }
 
-// copyToFork stores a version of the source in the fork b, unless the fork leaves it out.
+// copyToFork stores a version of the source bucket in the fork b, unless the fork's filter excludes the version.
 func (c *call) copyToFork(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
 	if v = forked(b, v); v == nil {
 		return nil

@@ -34,7 +34,7 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 	return &ompb.Response{Result: &ompb.Response_Key{Key: result}}, nil
 }
 
-// requested returns the version or the delete marker that r names in the present, or nil.
+// requested returns the version or delete marker that r names, or nil. It does not search the history.
 func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
 	if r.Brief && r.VersionId == "" {
 		k = c.briefCurrent(b, r.Key)
@@ -47,7 +47,7 @@ func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
 	return k
 }
 
-// replicas returns the registered nodes of a container, which of an encoded one are all its nodes.
+// replicas returns the registered nodes of a container. The nodes of an encoded container are always registered.
 func (c *call) replicas(container uint64) *ompb.Replicas {
 	m := table.Containers.Shared(c.tx, table.U64(container))
 	return &ompb.Replicas{Nodes: c.registered(m.GetNodes()), Encoding: m.Stripes().Encoding()}

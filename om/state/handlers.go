@@ -171,7 +171,7 @@ func inBucket[R bucketRequest](f func(*call, *ompb.BucketInfo, R) (*ompb.Respons
 	})
 }
 
-// inSharedBucket is inBucket for frequent requests that do not change the bucket. It saves a copy.
+// inSharedBucket is like inBucket, but does not copy the bucket. It is for frequent requests that do not modify it.
 func inSharedBucket[R bucketRequest](f func(*call, *ompb.BucketInfo, R) (*ompb.Response, error)) handler {
 	return handle(func(c *call, r R) (*ompb.Response, error) {
 		b, err := c.sharedBucket(r.GetRef(), r.GetExpectedOwner())

@@ -13,10 +13,10 @@ import (
 // MaxWindow is the longest undo window.
 const MaxWindow = 366 * 24 * time.Hour
 
-// Guarded is for how long a past version stays whatever S3 clients do, if it was at least as old.
+// Guarded is how long a past version is protected from S3 clients, if it was at least that old when it was removed.
 const Guarded = 24 * time.Hour
 
-// clusterHistory returns what the histories of all buckets share. Change it only if a Put follows.
+// clusterHistory returns the history state common to all buckets. A caller that modifies the result must store it.
 func (c *call) clusterHistory() *ompb.ClusterHistory {
 	return table.ClusterHistory.GetOrEmpty(c.tx, nil)
 }
@@ -28,7 +28,7 @@ func (c *call) configureHistory(r *ompb.ConfigureHistory) (*ompb.Response, error
 	return nil, nil
 }
 
-// history returns the state of a bucket's history. Change it only if putHistory follows.
+// history returns the state of a bucket's history. A caller that modifies the result must call putHistory.
 func (c *call) history(b *ompb.BucketInfo) *ompb.BucketHistory {
 	if h := table.Histories.Get(c.tx, table.U64(b.Id)); h != nil {
 		return h
@@ -48,13 +48,13 @@ func Window(all *ompb.ClusterHistory, h *ompb.BucketHistory) time.Duration {
 	return time.Duration(all.GetDefaultWindowNs())
 }
 
-// windowOpen reports whether what is removed now stays for the undo window.
+// windowOpen reports whether a bucket has an undo window, and so keeps the versions that are removed.
 func (c *call) windowOpen(h *ompb.BucketHistory) bool {
 	return Window(c.clusterHistory(), h) > 0
 }
 
-// AddsToUndoWindow reports whether the request deletes, renames or completes an object in a bucket that keeps what is
-// removed for an undo. Other requests that replace objects make the state grow in any bucket.
+// AddsToUndoWindow reports whether the request deletes or renames an object, or completes an upload, in a bucket with
+// an undo window. Other requests that replace objects are not covered, because they add metadata in any bucket.
 func AddsToUndoWindow(tx *table.Txn, req *ompb.Request) bool {
 	ref := cmp.Or(req.GetDeleteKeys().GetRef(), req.GetRenameKey().GetRef(), req.GetCompleteUpload().GetRef())
 	if ref == nil {

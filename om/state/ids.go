@@ -39,7 +39,7 @@ func (c *call) skipIDs(r *ompb.SkipIDs) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// raiseIDs skips some ids of each kind, and makes all ids that are reserved later at least to.
+// raiseIDs advances each counter of reservedIDs by skip, and further if necessary to reach the minimum to.
 func (c *call) raiseIDs(skip, to uint64) {
 	for _, kind := range reservedIDs() {
 		next := NextID(c.tx, kind)

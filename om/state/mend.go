@@ -1,4 +1,4 @@
-// The changes that a check of the store (om/check) makes: it records its result, and corrects derived rows.
+// This file has the changes requested by a check of the store (om/check): recording results and fixing derived rows.
 //
 // Invariant: the check has read an earlier state, so each correction is confirmed here against the present one. No
 // correction removes a reference or frees a block.

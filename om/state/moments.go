@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// A moment is a second in which something changed, with the raft index of the first change. Moments
-// translate times to states. Everything else uses raft indexes, whose order no clock can disturb.
+// The table of moments maps each second in which something changed to the raft index of its first change. Moments
+// translate times to states. Everything else uses raft indexes, whose order does not depend on any clock.
 
 // present is a sentinel raft index that always refers to the newest state.
 const present = math.MaxUint64
@@ -36,12 +36,12 @@ func (c *call) noteMoment() {
 	table.Moments.Put(c.tx, table.U64(uint64(second)), table.U64(c.index))
 }
 
-// newestIndex returns the raft index of the newest state. For a change, it is the end of its own entry,
-// which is correct because the requests of an entry are concurrent.
+// newestIndex returns the raft index of the newest state. During a change, that is the state after the
+// whole raft entry, which is correct because the requests of an entry are concurrent.
 func (c *call) newestIndex() uint64 { return max(c.index, c.tx.Index()) }
 
-// IndexAt returns the raft index of the state at the beginning of the second of a time, or 0 if there are
-// no moments for it any more.
+// IndexAt returns the raft index of the state at the time ns, rounded down to a whole second. It returns 0
+// if the table of moments no longer reaches back that far.
 func IndexAt(tx *table.Txn, ns int64) uint64 { return (&call{tx: tx}).indexAt(ns) }
 
 func (c *call) indexAt(ns int64) uint64 {
@@ -71,8 +71,8 @@ func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 		`from %s on; "ozone undo" brings back what is left of earlier times`, b.Name, formatNS(c.history(b).ThinnedNs))
 }
 
-// checkInWindow returns an error if at, whose raft index is index, is before the creation of the bucket or has left
-// its undo window.
+// checkInWindow returns an error if the point in time at precedes the creation of the bucket or lies
+// outside its undo window. index is the raft index to which at resolves.
 func (c *call) checkInWindow(b *ompb.BucketInfo, at *ompb.At, index uint64) error {
 	h, ns, oldest := c.history(b), at.GetTimeNs(), c.clusterHistory().OldestNs
 	switch {
@@ -93,7 +93,7 @@ func hasExpired(h *ompb.BucketHistory, index uint64) bool {
 	return index == 0 || (index < h.OldestIndex && !slices.Contains(h.Pins, index))
 }
 
-// isThinned reports whether versions of the state at a raft index may have been dropped for space.
+// isThinned reports whether versions of the state at a raft index may have been evicted to free space.
 func isThinned(h *ompb.BucketHistory, index uint64) bool {
 	return h.ThinnedFrom <= index && index < h.ThinnedIndex && !slices.Contains(h.Pins, index)
 }

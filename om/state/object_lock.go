@@ -62,8 +62,8 @@ func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockCha
 	v.AddLockChange(change, c.earliest()-int64(Guarded))
 }
 
-// noteFirstLocks records who locks a new version. The locks that an undo brings back keep their authors. The lack
-// of a default is recorded too, because a stolen key may have removed the default.
+// noteFirstLocks records who set the initial locks of a new version. Locks restored by an undo keep their authors.
+// The absence of a default retention is recorded too, because an attacker may have removed the default.
 func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Author) {
 	retention, held := v.Retention, v.LegalHold
 	first := b.ObjectLock != nil && !v.DeleteMarker && len(v.LockChanges) == 0
@@ -80,7 +80,7 @@ func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Auth
 	}
 }
 
-// replaceLocks carries out a release that package takeback has planned.
+// replaceLocks releases object locks as planned by package takeback.
 func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
 	if r.Ref == nil {
 		return nil, c.replacePastLocks(r.Versions)

@@ -27,7 +27,7 @@ type Reference struct {
 	Part   uint32        // the number of that part, or 0
 }
 
-// NewReferences returns the References of a transaction, which must not end before its last use.
+// NewReferences returns a References that reads from tx. It is valid only until the transaction ends.
 func NewReferences(tx *table.Txn) *References {
 	return &References{c: &call{tx: tx}, buckets: AllBuckets(tx)}
 }

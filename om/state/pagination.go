@@ -48,7 +48,7 @@ func allRows[V any](rows iter.Seq2[[]byte, V]) []V {
 	return values
 }
 
-// rowsBefore returns the names of up to limit rows that come before end. Unlike in a scan, the caller may delete them.
+// rowsBefore returns copies of up to limit row keys that sort before end, so that the caller can delete the rows.
 func rowsBefore(rows iter.Seq2[[]byte, []byte], end []byte, limit int) (names [][]byte) {
 	for name := range rows {
 		if len(names) == limit || bytes.Compare(name, end) >= 0 {
@@ -67,5 +67,5 @@ func afterName(name string) string {
 	return name + "\x00"
 }
 
-// afterPrefix returns a name between the keys with a prefix and all later ones. Keys are UTF-8, which has no 0xFF.
+// afterPrefix returns a name that sorts directly after all keys with a prefix. Keys are UTF-8, which has no 0xFF.
 func afterPrefix(prefix string) string { return prefix + "\xff" }

@@ -26,7 +26,7 @@ func (r removal) pinned(h *ompb.BucketHistory) bool {
 	return pinned(h, r.GetCurrentSince(), r.removed.index)
 }
 
-// NextRemoval returns the raft index of the first removal of a bucket from a row on, 0 if there is none.
+// NextRemoval returns the raft index of a bucket's first removal at or after the row key from, or 0 if there is none.
 func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 	for row := range table.Removals.Scan(tx, table.U64(bucket), from) {
 		return lastPosition(row).index
@@ -76,8 +76,8 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	return droppedResponse(out), nil
 }
 
-// dropAppends cuts off what was appended to a past version from a raft index on. Only its older bytes are protected:
-// otherwise a writer could keep any number of new bytes for a day, by appending them to old objects.
+// dropAppends truncates a past version to its content before the raft index from. Only the older bytes are protected,
+// because a writer could otherwise keep any amount of new data for a day by appending it to old objects.
 func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *ompb.Dropped) {
 	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from {
 		return
@@ -135,8 +135,8 @@ func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) i
 	}
 }
 
-// purgeHistory drops past versions in the order of their keys. With a prefix, the states of the bucket
-// remain, without these keys.
+// purgeHistory drops past versions in key order. If the purge is limited to a prefix, the bucket's past
+// states remain readable, but lack the purged versions.
 func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
 	if err != nil {
@@ -199,7 +199,7 @@ func (c *call) markIncomplete(b *ompb.BucketInfo, snapshots []*ompb.SnapshotInfo
 	}
 }
 
-// forksOf returns up to 20 forks of a bucket and of its forks, also deleted ones that have a history.
+// forksOf returns up to 20 direct or indirect forks of a bucket, including deleted forks that still have a history.
 func (c *call) forksOf(b *ompb.BucketInfo) []string {
 	family := []string{b.Volume + "/" + b.Name}
 	for _, h := range table.Histories.Scan(c.tx, nil, table.U64(b.Id+1)) { // forks are newer than their source

@@ -19,7 +19,7 @@ const positionSize = 8 + 4
 
 func (p position) bytes() []byte { return table.PositionKey(p.index, p.ordinal) }
 
-// lastPosition returns the position at the end of the name of a past version, a removal or its reference.
+// lastPosition decodes the position that ends the row key of a past version or removal, or a past version's reference.
 func lastPosition(name []byte) position {
 	b := name[len(name)-positionSize:]
 	return position{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])}
@@ -119,7 +119,7 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// becomesPast completes a removal, notes it in the history of the bucket, and reports whether v becomes a past version.
+// becomesPast fills in r, updates the bucket's history, and reports whether v is to be kept as a past version.
 func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo, r *ompb.Removal) bool {
 	r.Size, r.AddedIndex, r.Overwritten = v.Size, v.AddedIndex, next != nil && !next.DeleteMarker
 	r.Unlisted, r.ByUndo = v.DeleteMarker || !why.listed, why.undo

@@ -8,10 +8,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The state of a bucket at a raft index contains the versions that became current up to that index,
-// and were not removed until then. They are in table.Keys or table.Past.
+// The state of a bucket at a raft index consists of the versions that were current at that index. These
+// versions are now in table.Keys or table.Past.
 
-// objectAt returns the complete version that a key had in a state. Without at, it is existingObject.
+// objectAt returns the complete version that a key had in a state. If at is nil, it calls existingObject.
 func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.KeyInfo, error) {
 	if at == nil {
 		return c.existingObject(b, key, id)
@@ -40,7 +40,7 @@ func (c *call) versionAt(b *ompb.BucketInfo, key string, at uint64) (v *ompb.Key
 	return latest(v)
 }
 
-// storedAt is versionAt for the bucket's own rows.
+// storedAt is like versionAt, but never reads from the source bucket of a fork.
 func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	if v := table.Keys.Get(c.tx, table.ObjectKey(bucket, key)); v != nil && v.CurrentSince <= at {
 		return withoutAppends(v, at)
@@ -58,8 +58,8 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	return nil
 }
 
-// isLater reports whether the past version at an iterator, and so all further ones of its key, became current after
-// the raft index at.
+// isLater reports whether the past version under the iterator became current after the raft index at. If
+// so, none of the key's remaining past versions was current at that index either.
 func isLater(it *table.Iter, at uint64) bool {
 	v := table.Past.DecodeHead(it)
 	return v.CurrentSince > at && wasCurrent(v, lastPosition(it.Key()))
@@ -169,7 +169,7 @@ func (w *keyWalk) pastVersion(key string) *ompb.KeyInfo {
 	return nil
 }
 
-// skipPast moves to the first past version at or after a row. Most keys have few, and a seek costs several steps.
+// skipPast advances to the first past version at or after row. It steps before it seeks, as most keys have few rows.
 func (w *keyWalk) skipPast(row []byte) {
 	for steps := 0; w.inPast && bytes.Compare(w.past.Key(), row) < 0; steps++ {
 		if steps < 8 {

@@ -1,4 +1,4 @@
-// Where the space of a bucket's history goes, and how much it may take.
+// This file measures the space that a bucket's history uses, and finds the quota that applies.
 
 package state
 
@@ -22,8 +22,8 @@ func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
 	}
 }
 
-// ProtectedBytes returns the sizes of the past versions that snapshots show, that an administrator's undo has replaced,
-// or that the bucket had just before a raft index. It reads all past versions.
+// ProtectedBytes returns the total size of the past versions that a snapshot shows, that an administrator's undo
+// has replaced, or that the bucket held just before a raft index. It reads all of the bucket's past versions.
 func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index uint64) (bytes uint64) {
 	for rm := range removals(tx, bucket, nil, present, math.MaxInt) {
 		v := table.Past.Head(tx, rm.row())
@@ -46,7 +46,7 @@ func BucketOf(tx *table.Txn, h *ompb.BucketHistory) *ompb.BucketInfo {
 	return b
 }
 
-// SpaceQuota returns the smallest quota in bytes of a bucket, its volume and its owner; math.MaxUint64 without any.
+// SpaceQuota returns the smallest byte quota of a bucket, its volume and its owner, or math.MaxUint64 if none is set.
 func SpaceQuota(tx *table.Txn, b *ompb.BucketInfo) uint64 {
 	quota := uint64(math.MaxUint64)
 	for _, scope := range scopes(b) {

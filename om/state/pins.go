@@ -23,7 +23,7 @@ func pin(h *ompb.BucketHistory, index uint64) {
 	h.Pins = slices.Insert(h.Pins, i, index)
 }
 
-// unpin undoes one call of pin. Expiry has to look at the later removals again.
+// unpin undoes one call of pin, and rewinds the expiry cursor so that the unpinned versions can expire.
 func unpin(bucket uint64, h *ompb.BucketHistory, index uint64) {
 	if i, ok := slices.BinarySearch(h.Pins, index); ok {
 		h.Pins = slices.Delete(h.Pins, i, i+1)

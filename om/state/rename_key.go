@@ -65,8 +65,8 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, er
 	return c.changeKey(b, byClient, c.addNewest(b, renamed, notification.CreatedCopy), deletion)
 }
 
-// tokenRow names the row of table.Completed with the response to a request with a client token. No
-// upload has that name, because keys are not empty.
+// tokenRow returns the key of the row in table.Completed that stores the response for a client token. The
+// row key contains an empty object name, so it cannot collide with that of an upload.
 func (c *call) tokenRow(b *ompb.BucketInfo, token string) []byte {
 	sum := sha256.Sum256(append(table.AppendEscaped(nil, c.req.User), token...))
 	return table.UploadKey(b.Id, "", sum[:table.UploadIDSize])

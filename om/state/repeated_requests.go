@@ -126,7 +126,7 @@ func (c *call) pruneResults(r *ompb.PruneResults) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// isIdle reports whether the row of a session is that of a client without requests since a time.
+// isIdle reports whether a session row shows that its client has sent no request since the time ns.
 func isIdle(session []byte, ns int64) bool {
 	return len(session) == 16 && int64(binary.BigEndian.Uint64(session[8:])) < ns
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Invariant: if a target may lack a change that one of its rules selects, it has a row in table.Unsent that makes the
-// sender look at that version. The row is written in the entry of the change.
+// Invariant: if a target may lack a change that one of its rules selects, a row in table.Unsent tells the sender to
+// examine that version. To mark a version is to write such a row, which happens in the raft entry of the change.
 
-// markEdit marks the versions of an edit that has just been made. wasNewest says whether its old version was the
-// newest of its key. A copy from another store is only counted as left out.
+// markEdit marks the versions of an applied edit for replication. wasNewest says whether the old version was the
+// newest of its key. A copy from another store is not marked, but is counted in the target's LeftOut.
 func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
 	for _, t := range c.replicatedTo(b) {
 		if why == byCopy {
@@ -88,8 +88,8 @@ func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) 
 	return n
 }
 
-// targetKeepsVersions reports whether a target gets the versions of a key, but not their removal. An undo can then
-// change what is current at the target only with a new version.
+// targetKeepsVersions reports whether any target receives the versions of a key, but not their removals.
+// The only way for an undo to change the current version at such a target is to add a new version.
 func (c *call) targetKeepsVersions(b *ompb.BucketInfo, key string) bool {
 	return b.Versioning != "" && slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
 		rule := replicationrule.Match(t, key, nil, true)
@@ -129,7 +129,7 @@ func sentAs(t *ompb.ReplicationTarget, v *ompb.KeyInfo) string {
 	return ""
 }
 
-// markExisting marks the next versions of a scan.
+// markExisting advances the target's scan of existing versions by one page, and marks those that its rules select.
 func (c *call) markExisting(t *ompb.ReplicationTarget) {
 	w, at := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, ""), t.Scan
 	defer w.close()

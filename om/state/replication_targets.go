@@ -16,7 +16,7 @@ const (
 	maxRuleBytes        = 64 << 10      // of all its rules
 )
 
-// targets returns the row with the targets of a bucket. Change it only if putTargets follows.
+// targets returns the row with the targets of a bucket. A caller that modifies the result must call putTargets.
 func (c *call) targets(bucket uint64) *ompb.ReplicationTargets {
 	return table.Targets.GetOrEmpty(c.tx, table.U64(bucket))
 }
@@ -108,7 +108,7 @@ func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 	return t, c.setAddress(t, a)
 }
 
-// setAddress changes the address of a target. What is known to have arrived at another address no longer counts.
+// setAddress changes the address of a target. If the URL or the bucket changes, the target's rules start over.
 func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) error {
 	if len(t.Rules) > 0 || t.Waiting > 0 { // its rows depend on the kind of target
 		if t.Address.Versions && !a.Versions {
@@ -194,7 +194,7 @@ func (c *call) doubtTargets() {
 	}
 }
 
-// removeTargets ends the replication of a bucket that is being deleted. What has not been sent is dropped.
+// removeTargets ends the replication of a bucket that is being deleted. Unsent changes are dropped.
 func (c *call) removeTargets(b *ompb.BucketInfo) {
 	all := c.targets(b.Id)
 	if len(all.Targets) == 0 {

@@ -41,7 +41,7 @@ func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, fai
 	return 0, 0
 }
 
-// countUnsent adds a row to the counts of its version and its target. With n = -1 it subtracts it.
+// countUnsent adds n, which is 1 or -1, to the row counts of the row's version and of the target.
 func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
 	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
 	if rows, t.Waiting = rows+uint32(n), t.Waiting+uint64(n); row.Error != "" {

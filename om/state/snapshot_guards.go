@@ -1,4 +1,4 @@
-// What keeps a snapshot as it was taken: locks, delayed deletion, and a folder that no object can enter.
+// This file protects snapshots: with locks, with delayed deletion, and by keeping objects out of their folders.
 
 package state
 
@@ -23,8 +23,8 @@ func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
 	return err
 }
 
-// checkOutsideSnapshots returns an error if a key is in the folder of a snapshot. Clients check that when a write
-// begins, but the snapshot may be taken before it ends.
+// checkOutsideSnapshots returns an error if a key is in the folder of a snapshot. Clients check this when a
+// write begins, but the snapshot may be taken while the write is in progress.
 func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) error {
 	rest, below := strings.CutPrefix(key, snapshotRoot)
 	if !below {
@@ -75,14 +75,14 @@ func (c *call) lockSnapshot(b *ompb.BucketInfo, r *ompb.LockSnapshot) (*ompb.Res
 	return c.putSnapshot(b, s, 0)
 }
 
-// putSnapshot stores a changed snapshot, which the leader deletes at the time expires; 0: never.
+// putSnapshot stores a changed snapshot. The leader deletes the snapshot at the time expires, unless that is 0.
 func (c *call) putSnapshot(b *ompb.BucketInfo, s *ompb.SnapshotInfo, expires int64) (*ompb.Response, error) {
 	c.setExpiry(b, s, expires)
 	table.Snapshots.Put(c.tx, table.ObjectKey(b.Id, s.Name), s)
 	return snapshotResponse(s), nil
 }
 
-// setExpiry changes s, and counts the bucket's snapshots that expire.
+// setExpiry sets the expiry time of s, and updates the bucket's count of expiring snapshots.
 func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	h := c.history(b)
 	if s.ExpiresNs != 0 {

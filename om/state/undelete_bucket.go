@@ -17,7 +17,7 @@ func (c *call) keepDeleted(b *ompb.BucketInfo) {
 	c.putOrForget(b.Id, h)
 }
 
-// putOrForget stores the history of a bucket, or removes the last rows of a deleted one without past versions.
+// putOrForget stores a bucket's history. If the bucket is deleted and has no past versions, it removes its last rows.
 func (c *call) putOrForget(bucket uint64, h *ompb.BucketHistory) {
 	if h.Deleted == nil || h.Objects > 0 {
 		c.putHistory(bucket, h)

@@ -11,10 +11,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The writer of a copy from another store chooses its date and its id, so the copy can pose as any version of its key.
-// An exact undo therefore moves the copies that have arrived since its moment to the history.
+// The writer of a copy from another store chooses its date and its id, so the copy can pose as any version
+// of its key. An exact undo therefore moves the copies that arrived after its point in time to the history.
 
-// isCopy reports whether the writer of v has chosen its date or its id. v may be nil, but must not be only a head.
+// isCopy reports whether the writer of v chose its date or its id. v may be nil, but must be more than just a head.
 func isCopy(v *ompb.KeyInfo) bool {
 	_, own := parseVersionID(v.GetVersionId())
 	return v.GetImported() || (v.GetVersionId() != "" && !own)
@@ -28,7 +28,7 @@ type storedVersions struct {
 	relabelled bool          // see isRelabelled
 }
 
-// takeVersions moves the walk beyond the versions of a key.
+// takeVersions advances the walk past all versions of a key, and returns their summary.
 func (u *undoPlanner) takeVersions(w *versionWalk, key string) (s storedVersions) {
 	for ; w.key() == key; s.count++ {
 		v := w.take()
@@ -48,7 +48,7 @@ func (u *undoPlanner) isUndone(v *ompb.KeyInfo) bool {
 	return u.bucket.Versioning != "" && selected && v.Generation > u.at && v.Generation <= min(u.until, u.began)
 }
 
-// isImpersonated reports whether one of the copies has taken the id of v. v can return only after that copy has gone.
+// isImpersonated reports whether one of the copies has taken v's id. That copy must be removed before v is restored.
 func (k keyUndo) isImpersonated(v *ompb.KeyInfo) bool {
 	if len(k.stored.copies) == 0 {
 		return false
@@ -57,7 +57,7 @@ func (k keyUndo) isImpersonated(v *ompb.KeyInfo) bool {
 	return !sameVersion(holder, v) && slices.Contains(k.stored.copies, orderOf(holder))
 }
 
-// hasLostID reports whether an earlier undo has put a past version back with another id, because its own was taken.
+// hasLostID reports whether an earlier undo restored a past version under a new id, because its own id was taken.
 func (c *call) hasLostID(b *ompb.BucketInfo, past *ompb.KeyInfo) bool {
 	return past.VersionId != "" && c.findByOrder(b, past.Key, orderOf(past)).GetFormerId() == past.VersionId
 }

@@ -14,11 +14,11 @@ type period struct {
 	version     *ompb.KeyInfo // without blocks and parts
 }
 
-// keyUndo decides which version of one key an undo makes current. The key returns to its state at the moment that the
-// undo names or, if PlanUndo.By is set, to its last state before that user's changes.
+// keyUndo decides which version of one key an undo makes current. The key returns to its state at the undo's point
+// in time (the raft index at) or, if PlanUndo.By is set, to its last state before that user's changes.
 type keyUndo struct {
 	*undoPlanner
-	past   []pastVersion // the versions that were removed after the moment, the oldest first
+	past   []pastVersion // the versions that were removed after the undo's point in time, oldest first
 	cur    period        // its version is nil if the key does not exist
 	stored storedVersions
 
@@ -41,7 +41,7 @@ func (k keyUndo) step() *ompb.UndoStep {
 		want, to = k.lastUpload(), present
 	case want.version == nil && k.r.Exact && k.r.By != "" && k.plan.Incomplete &&
 		cur != nil && cur.WrittenIndex <= to:
-		want, to = k.cur, k.beforeAppendsOfUser() // it was only renamed or copied, and its original may be gone
+		want, to = k.cur, k.beforeAppendsOfUser() // cur is a rename or a copy, and its source may be gone
 	}
 	if want.version == nil {
 		return k.stepForNewKey()
@@ -62,8 +62,8 @@ func (k keyUndo) step() *ompb.UndoStep {
 	return step
 }
 
-// beforeAppendsOfUser returns the last raft index at which the current object had nothing that PlanUndo.By has appended
-// since the moment. Unlike firstAppend, it includes appends from before an undo brought the object back.
+// beforeAppendsOfUser returns the last raft index at which the current object had nothing that PlanUndo.By has
+// appended since k.at. Unlike firstAppend, it includes appends from before an undo brought the object back.
 func (k keyUndo) beforeAppendsOfUser() uint64 {
 	for _, part := range k.complete(k.cur).GetParts() {
 		if a := part.Before; a.GetIndex() > k.at && a.User == k.r.By {
@@ -106,10 +106,10 @@ func (k keyUndo) target() (to, firstChange uint64) {
 	}
 }
 
-// firstChangeOfUser walks backwards through the key's changes since the moment, and stops at a change by a user other
-// than PlanUndo.By. It returns the raft index of the earliest change by PlanUndo.By on the way, or 0. Undos and other
-// users' appends do not stop the walk, because they would shield an attacker's writes. New tags are not changes. If an
-// undo uncovers a copy that another user has imported, the copy counts as a change by that user.
+// firstChangeOfUser walks backwards through the key's changes since k.at, and stops at a change by a user other
+// than PlanUndo.By. It returns the raft index of the earliest change by PlanUndo.By on the way, or 0. Undos and
+// other users' appends do not stop the walk, because they would shield an attacker's writes. New tags are not
+// changes. If an undo uncovers a copy that another user has imported, the copy counts as a change by that user.
 func (k keyUndo) firstChangeOfUser() (first uint64) {
 	passes := func(user string, index uint64, byUndo bool) bool {
 		if user == k.r.By && index > k.at {
@@ -149,8 +149,8 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 	return first
 }
 
-// isShared reports whether both PlanUndo.By and another user have changed the key since the moment. The key then keeps
-// the other user's change. An attacker can cause that with a second identity, so the plan reports it.
+// isShared reports whether both PlanUndo.By and another user have changed the key since k.at. The key then
+// keeps the other user's change. An attacker can cause that with a second identity, so the plan reports it.
 func (k keyUndo) isShared() bool {
 	if k.r.By == "" {
 		return false
@@ -187,7 +187,7 @@ func (k keyUndo) beforeEviction(first uint64, p period, r *ompb.Removal) uint64 
 	return p.removed.index
 }
 
-// periodAfter returns the first period that ended after a raft index, or else the present one.
+// periodAfter returns the first period that ended after a raft index, or the current period if there is none.
 func (k keyUndo) periodAfter(index uint64) period {
 	i, _ := slices.BinarySearchFunc(k.past, index+1,
 		func(p pastVersion, index uint64) int { return cmp.Compare(p.removed.index, index) })
@@ -230,7 +230,7 @@ func (k keyUndo) lastUpload() period {
 	return period{}
 }
 
-// writtenAt returns the raft index at which an upload or an undo has given a version to its key.
+// writtenAt returns the raft index at which an upload or an undo added a version to its key.
 func writtenAt(v *ompb.KeyInfo) uint64 {
 	if v.ByUndo {
 		return v.CurrentSince
@@ -247,8 +247,8 @@ func (k keyUndo) noteTaken() {
 	}
 }
 
-// firstAppend returns the raft index of the first append to a version after the moment, or 0. With PlanUndo.By, only
-// the appends of that user count.
+// firstAppend returns the raft index of the first append to a version after u.at, or 0. With PlanUndo.By,
+// only the appends of that user count.
 func (u *undoPlanner) firstAppend(p period) uint64 {
 	if v := p.version; v.Generation > max(u.at, v.AddedIndex) {
 		for _, part := range u.complete(p).GetParts() {
@@ -284,14 +284,14 @@ func (u *undoPlanner) restoreStep(p period, index uint64) *ompb.UndoStep {
 	return step
 }
 
-// read returns a past version without its blocks and parts. The version is empty after an error of the storage.
+// read returns a past version without its blocks and parts. The version is empty after a storage error.
 func (u *undoPlanner) read(p pastVersion) period {
 	v := cmp.Or(table.Past.Brief(u.c.tx, p.row()), &ompb.KeyInfo{})
 	v.Blocks, v.Parts = nil, nil
 	return period{p, v}
 }
 
-// complete returns the version of a period with its blocks and parts, or nil after an error of the storage.
+// complete returns the version of a period with its blocks and parts, or nil after a storage error.
 func (u *undoPlanner) complete(p period) *ompb.KeyInfo {
 	if p.removed.index == 0 {
 		return table.Keys.Get(u.c.tx, table.ObjectKey(p.bucket, p.key))

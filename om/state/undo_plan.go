@@ -19,8 +19,8 @@ type undoPlanner struct {
 	source *ompb.BucketInfo // has the past versions: the bucket itself, or a deleted one
 	at     uint64
 	until  uint64
-	// A version that became current up to this raft index is treated as having existed at the undo's moment. The index
-	// equals the field at, unless that state has expired; it is then the index of the oldest complete state.
+	// A version that became current up to this raft index counts as having existed at the undo's point in time.
+	// The index equals the field at or, if that state has expired, the index of the oldest complete state.
 	existed     uint64
 	began       uint64     // raft index at which the first page was planned
 	refill      bool       // only missing keys get a version
@@ -77,7 +77,7 @@ func (u *undoPlanner) resolve() (err error) {
 	}
 	h := c.history(u.source)
 	purged := r.At.GetSnapshot() == "" && u.at < h.PurgedIndex // a purged key would seem to be a new one
-	// The undo of one user also returns what others wrote after the moment.
+	// Undoing one user's changes also restores versions that other users wrote after u.at.
 	evicted := r.By != "" && u.at < h.ThinnedOthers
 	u.plan.Incomplete = u.plan.Incomplete || (r.Exact && purged) || evicted
 	u.plan.LostVersions = h.ThinnedFrom <= u.at && u.at < h.ThinnedErased // snapshots keep no noncurrent versions
@@ -174,7 +174,7 @@ func (u *undoPlanner) addKey(key string, past []pastVersion, stored storedVersio
 	k.addMissing(step)
 }
 
-// addCurrent adds the step for the current version, which may be nil, and notes what the undo leaves as it is.
+// addCurrent adds the step for the current version unless it is nil, and reports changes that the undo leaves alone.
 func (k keyUndo) addCurrent(step *ompb.UndoStep) {
 	cur := k.cur.version
 	if k.isShared() {
@@ -195,7 +195,7 @@ func (k keyUndo) addCurrent(step *ompb.UndoStep) {
 	k.addStep(step)
 }
 
-// isRelabelled reports whether v, which may be nil, existed at the moment and has got other tags or another ACL since.
+// isRelabelled reports whether v, which may be nil, existed at u.at and has had its tags or ACL changed since.
 func (u *undoPlanner) isRelabelled(v *ompb.KeyInfo) bool {
 	return v.GetRelabelledIndex() > u.at && v.WrittenIndex <= u.at
 }
@@ -255,8 +255,8 @@ func (k keyUndo) isMissing(p period) bool {
 		(k.c.findByOrder(k.bucket, p.key, orderOf(p.version)) == nil || k.regainsID(p.version))
 }
 
-// isUnsent reports whether a target of replication has missed the removal of a version, which an exact undo then sends.
-// That happens while the rules are off, and if the request claims to come from another store.
+// isUnsent reports whether an exact undo must send a version's removal to a replication target that has missed it.
+// Targets miss a removal if the rules were off at the time, or if the request claimed to come from another store.
 func (k keyUndo) isUnsent(p period) bool {
 	r := k.removal(p)
 	gone := r.GetErased() || (k.bucket.Versioning == "" && !r.GetOverwritten() && !r.GetRetagged())
@@ -270,8 +270,8 @@ func (k keyUndo) isOwed(v *ompb.KeyInfo) bool {
 	return v.AddedIndex <= k.existed || ofOthers || (k.refillsLast && !v.DeleteMarker)
 }
 
-// wouldHide reports whether v is a delete marker that would hide cur, an object that a user has brought back by
-// removing the marker. Only an exact undo to a complete moment removes objects.
+// wouldHide reports whether v is a delete marker that would hide cur, an object that a user has brought
+// back by removing the marker. Only an exact undo to a complete state may hide objects.
 func (u *undoPlanner) wouldHide(v, cur *ompb.KeyInfo) bool {
 	removes := u.r.Exact && !u.plan.Incomplete
 	return v.DeleteMarker && !removes && cur != nil && cur.CurrentSince <= u.began && orderOf(cur).older(orderOf(v))

@@ -35,7 +35,7 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 	return &ompb.Response{Result: &ompb.Response_Restores{Restores: out}}, nil
 }
 
-// restore carries out a step. The past stays as it was.
+// restore carries out one step of an undo. Restored versions also stay in the history.
 //
 // Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers and copies from
 // another store.
@@ -97,7 +97,7 @@ func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyT
 		}
 		edits = c.putBack(b, whole, nil)
 	}
-	// The versions before the copy count as noncurrent from its date on, and lifecycle rules expire them.
+	// Give the copy the current date, because lifecycle rules count the older versions as noncurrent from that date.
 	v = c.restoredCopy(b, v, true)
 	return append(edits, edit{new: v, getsID: true, afterNs: atTarget, event: notification.CreatedCopy})
 }
@@ -146,8 +146,8 @@ func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []ed
 	return append(edits, edit{new: c.restoredCopy(b, top, true), getsID: true, event: notification.CreatedCopy})
 }
 
-// restoredCopy turns a past version into a new one. If renewed is set, it gets the present date. Like any new version,
-// it gets the default retention of the bucket if it has none, but not a default that an attacker may have set since.
+// restoredCopy turns a past version into a new version, dated now if renewed is set. A copy without a retention
+// gets the bucket's default, unless the default has changed since v was written: an attacker may have changed it.
 func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
 	imported, replicated := v.Imported, v.Replicated
 	if v = asNewVersion(v); renewed {
@@ -161,7 +161,7 @@ func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *
 	return v
 }
 
-// checkKept returns an error if v, which may be nil, would be lost if an undo removed it at a raft index.
+// checkKept returns an error if the history would not keep v when an undo removes it at a raft index. v may be nil.
 func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
 	h := c.history(b)
 	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
@@ -184,8 +184,8 @@ func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb
 	return false
 }
 
-// toRestore returns the complete version that r brings back, or nil. As in any new object, its ACL cannot be public
-// if the bucket blocks that.
+// toRestore returns the complete version that r brings back, or nil. If the bucket blocks public ACLs,
+// public grants are removed from the version's ACL.
 func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo {
 	past := pastVersion{cmp.Or(r.DeletedId, b.Id), r.Key, position{r.RemovedIndex, r.RemovedOrdinal}}
 	rows, row := table.Past, past.row()

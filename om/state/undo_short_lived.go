@@ -10,8 +10,8 @@ import (
 )
 
 // isShortLived reports whether a step would restore a temporary object that its own writer has removed: a lock file, or
-// a key that was created after the undo's moment and lasted less than an hour. A restored lock would block the
-// application. Locks count even if they existed at that moment, as restic's lock does during a prune.
+// a key that was created after the undo's point in time and lasted less than an hour. A restored lock would block the
+// application. Locks count even if they existed at that time, as restic's lock does during a prune.
 func isShortLived(step *ompb.UndoStep) bool {
 	v := step.Version
 	lived := time.Duration(step.RemovedNs - v.WrittenNs)
@@ -40,7 +40,7 @@ func isLockFile(key string, size uint64) bool {
 	return size < 2048 && (strings.HasPrefix(key, "locks/") || strings.Contains(key, "/locks/"))
 }
 
-// addToSample counts a key.
+// addToSample counts a key, and keeps the first key as an example.
 func addToSample(s *ompb.KeySample, key string) {
 	if s.Count++; s.Count == 1 {
 		s.First = key

@@ -24,7 +24,7 @@ type scope struct {
 	kind, name string
 }
 
-// scopes returns everything that the objects of a bucket count for.
+// scopes returns the bucket, the volume and the user whose usage includes the objects of b.
 func scopes(b *ompb.BucketInfo) [3]scope {
 	return [...]scope{
 		{bucketUsage(b), "bucket", b.Name}, {volumeUsage(b.Volume), "volume", b.Volume},

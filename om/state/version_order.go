@@ -43,8 +43,8 @@ func decodeOrder(b []byte) order {
 // another cluster, or from before a restore, matches no version.
 func (o order) versionID() string { return hex.EncodeToString(o.bytes()) }
 
-// freeVersionID returns an id for v that no version of its key has. That is the id of its order, unless a copy from
-// another store has the other spelling of that id. Then v gets a random UUID.
+// freeVersionID returns an id for v that is unique within its key. Normally the id encodes v's order. If a
+// copy from another store already uses that id, written with dashes, the result is a random UUID.
 func (c *call) freeVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 	id := orderOf(v).versionID()
 	if c.findExactly(b, v.Key, versionid.Dashed(id)) == nil {
@@ -72,6 +72,6 @@ func versionName(v *ompb.KeyInfo) string { return cmp.Or(v.VersionId, nullVersio
 // sameVersion reports whether a and b are the same version, perhaps at different times. It is false if one is nil.
 func sameVersion(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Serial == b.Serial }
 
-// sameObject reports whether two versions have the content of the same upload and the same appends, for example
-// because an undo has made one from the other. It is false if one is nil.
+// sameObject reports whether two versions hold the content of the same upload and the same appends, for
+// example because an undo has copied one from the other. It returns false if either is nil.
 func sameObject(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Origin == b.Origin }

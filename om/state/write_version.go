@@ -18,8 +18,8 @@ type write struct {
 	event     string
 }
 
-// original is what a copy from another store keeps of its original. Such copies may arrive in any order, because a
-// failed one is retried after later ones have succeeded, so they are ordered by their dates.
+// original holds the id and the date that a copied version had in the other store. Copies are ordered by
+// date because they can arrive in any order: a failed copy is retried after later copies have succeeded.
 type original struct {
 	id         string // a version id of the other store, or nullVersion; "": om chooses one
 	modifiedNs int64  // 0: now
@@ -61,8 +61,8 @@ func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit
 	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
 }
 
-// placeCopy changes the edit of addNewest if the version is a copy from another store and the bucket keeps versions.
-// The copy then goes where its date belongs, and replaces the version that has its id.
+// placeCopy adjusts the edit from addNewest if the version is a copy from another store and versioning is
+// enabled. The copy is then ordered by its date, and replaces any version with the same id.
 func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	id, date := w.original.id, w.original.modifiedNs
 	if date < 0 || date > maxDate {
