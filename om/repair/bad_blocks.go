@@ -83,7 +83,7 @@ type check struct {
 	backup  *commonpb.Node  // a further source, if set
 }
 
-// note adds damaged blocks.
+// note records damaged blocks of a replica, up to the limits.
 func (d *damage) note(p replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,7 +113,7 @@ func (d *damage) noted() map[replicaKey][]uint64 {
 	return out
 }
 
-// take removes some damaged blocks of a replica. Others may have been reported since they were read.
+// take removes the given blocks from a replica's damaged blocks. Blocks that were reported in the meantime remain.
 func (d *damage) take(p replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -153,7 +153,7 @@ func (d *damage) check(container uint64) *check {
 	return d.checks[container]
 }
 
-// checked ends a check, unless another replica was reported meanwhile.
+// checked removes the finished check c, unless a newer check of the container has replaced it.
 func (d *damage) checked(container uint64, c *check) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

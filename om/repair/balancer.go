@@ -20,9 +20,9 @@ import (
 const offersKept = 64
 
 // balancer evens out the use of datanodes by moving closed, healthy containers: a copy on a new node
-// replaces the old replica. An administrator or balanceIfFull starts it. It stops when all nodes are
-// within the threshold of the mean, when nothing more can be moved, or when the term ends.
-// A balancer is started once.
+// replaces the old replica. An administrator or balanceIfFull starts it. It stops when all nodes are within
+// the threshold of the mean, when nothing more can be moved, or when the term ends. Each start creates a
+// new balancer.
 type balancer struct {
 	threshold float64
 	maxBytes  uint64 // per iteration
@@ -84,7 +84,8 @@ func (b *balancer) arrived(bytes uint64) {
 	}
 }
 
-// left returns how many bytes the balancer can still move in this iteration, and whether it works now.
+// left returns how many bytes the balancer can still move in this iteration, and whether it is active,
+// that is, neither stopped nor pausing between iterations.
 func (b *balancer) left(now time.Time) (bytes uint64, active bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,8 +99,8 @@ type outcome struct {
 	idle     bool   // nothing is being moved, and nothing more can be moved
 }
 
-// proceed notes what was ordered, and ends the iteration or the balancer. The next iteration begins at
-// the time next.
+// proceed subtracts the ordered bytes from the budget. If nothing is left to move, it stops the balancer or
+// finishes the iteration. The next iteration begins at the time next.
 func (b *balancer) proceed(o outcome, next time.Time, log zerolog.Logger) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -132,8 +133,8 @@ type offer struct {
 	bytes uint64
 }
 
-// add records a container that can be moved, and the bytes of its replicas that will be deleted.
-// These stay on the disk for the grace period, but must not count as used.
+// add records a container as movable if it is closed, healthy and idle. It also counts the bytes of the container's
+// surplus replicas and shards, which stay on disk for the grace period but must not count as used space.
 func (o *offers) add(s *survey, c evaluation.Container, v evaluation.Verdict) {
 	bytes := uint64(0)
 	for _, x := range c.Replicas {
@@ -159,7 +160,7 @@ func (o *offers) add(s *survey, c evaluation.Container, v evaluation.Verdict) {
 	}
 }
 
-// uses holds the used fraction of the nodes that can be balanced.
+// uses holds the disk utilization of the nodes that take part in balancing.
 type uses struct {
 	share map[string]float64
 	size  map[string]float64 // capacity
@@ -184,7 +185,7 @@ func (s *survey) uses(leaving map[string]uint64) uses {
 	return u
 }
 
-// shift counts a move as finished.
+// shift updates the utilization of two nodes as if a move between them had finished.
 func (u uses) shift(from, to string, bytes uint64) {
 	if u.size[from] > 0 {
 		u.share[from] -= float64(bytes) / u.size[from]
@@ -194,7 +195,7 @@ func (u uses) shift(from, to string, bytes uint64) {
 	}
 }
 
-// far reports whether the use of a node differs from the mean by more than the threshold.
+// far reports whether the utilization of any node differs from the mean by more than the threshold.
 func (u uses) far(threshold float64) bool {
 	for _, share := range u.share {
 		if share > u.mean+threshold || share < u.mean-threshold {

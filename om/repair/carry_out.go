@@ -80,8 +80,8 @@ func (m *Manager) remove(ctx context.Context, now time.Time, s *step) error {
 	return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_DeleteContainer{DeleteContainer: what}})
 }
 
-// reconcile orders a node to compare its replica or shard, which it may not have yet, with om's list, and to
-// get from the sources what it lacks.
+// reconcile orders a node to compare its replica or shard with om's list of blocks, and to fetch missing
+// blocks from the sources. The same order creates a replica or shard that the node does not have yet.
 func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 	m.log.Info().Uint64("container", s.container).Str("node", s.Node).Stringer("what", s.Kind).
 		Stringer("log", s.subject().id).Str("source", s.source()).Int("blocks", len(s.locals)).
@@ -158,7 +158,7 @@ func (m *Manager) switchOver(ctx context.Context, s *step) error {
 	}
 	failpoint.Hit("om/after-switch")
 	m.missing.note(s.container, nil, nil)
-	m.damage.begin([]uint64{s.container}, false, nil) // blocks may have been deleted since they were written
+	m.damage.begin([]uint64{s.container}, false, nil) // blocks may have been deleted since the new members were written
 	m.RunSoon()
 	return nil
 }

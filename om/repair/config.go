@@ -22,8 +22,8 @@ type Config struct {
 	MaintenanceMinimum int           `conf:"hdds.scm.replication.maintenance.replica.minimum"`
 
 	CheckInterval time.Duration `conf:"mini.om.container.check.interval"`
-	// FenceAfter is the time after which a closed container is fenced. Then no more blocks of it can
-	// be committed, so a PUT that began before and is not done yet fails.
+	// FenceAfter is how long a container stays closed before it is fenced. No blocks can be committed in a
+	// fenced container, so a PUT that wrote to the container and is still in progress fails.
 	FenceAfter  time.Duration `conf:"ozone.om.open.key.expire.threshold"`
 	ForgetAfter time.Duration `conf:"mini.om.datanode.forget.after"`
 

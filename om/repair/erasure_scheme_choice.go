@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// schemes says, in a survey, which schemes are wanted and possible.
+// schemes is the part of a survey that says which schemes the buckets want and which the cluster can provide.
 type schemes struct {
 	// cluster lists the permanent datanodes regardless of health, so that an outage does not change any scheme. A dead
 	// datanode counts until it has been replaced in all non-empty containers.
@@ -45,7 +45,7 @@ func (s *survey) surveySchemes() {
 			s.cluster = append(s.cluster, fleet.Candidate{ID: n.ID, Domain: n.Domain})
 		}
 	}
-	s.fallback, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // om does not start with a wrong one
+	s.fallback, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // validated when om starts
 	s.replicated, s.auto = fleet.ReplicaTolerance(fleet.Domains(s.cluster)), fleet.AutoScheme(s.cluster)
 	s.choices, s.resolved, s.layouts = s.wishes.choices(), map[choice]wish{}, map[ompb.Scheme]layout{}
 	for _, c := range s.choices {
@@ -89,7 +89,7 @@ func (l layout) allows(domains []fleet.FailureDomain, scheme ompb.Scheme) bool {
 	return len(domains) == scheme.Shards() && fleet.ToleranceOf(domains, scheme.Parity).Covers(l.tolerance)
 }
 
-// roomOn returns the largest number of bytes that enough of the nodes can take.
+// roomOn returns the largest size in bytes for which the nodes with that much spare room satisfy enough, or 0.
 func (s *survey) roomOn(nodes []fleet.Candidate, enough func([]fleet.Candidate) bool) uint64 {
 	sorted := slices.SortedFunc(slices.Values(nodes), func(a, b fleet.Candidate) int {
 		return cmp.Compare(s.spare(b), s.spare(a))
@@ -109,7 +109,7 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	}
 	var list []wish
 	list, g.Unknown = s.wishesOf(c.Info)
-	if len(list) > 0 { // else only uploads or deleted buckets have blocks in it
+	if len(list) > 0 { // otherwise none of the container's blocks belongs to a known bucket
 		if w := slices.MaxFunc(list, compareWishes); c.Factor > 1 || w.raises() {
 			g.Scheme, g.Raise = s.worthwhile(c, w.scheme, g.Converting), w.raises()
 		}
@@ -142,7 +142,7 @@ func (s *survey) worthwhile(c *evaluation.Container, wanted ompb.Scheme, convert
 	return wanted
 }
 
-// wishesOf returns the wishes for the blocks of a container.
+// wishesOf returns the wishes that apply to a container. unknown is true if its buckets have not been looked up yet.
 func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) {
 	switch {
 	case info.FixedScheme:

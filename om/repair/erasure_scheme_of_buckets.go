@@ -1,4 +1,5 @@
-// Which scheme a container should have. Its blocks can belong to several buckets, each with its own wish.
+// This file tracks which schemes the buckets want. A container can hold blocks of several buckets,
+// which may want different schemes.
 
 package repair
 
@@ -52,14 +53,14 @@ func compareWishes(a, b wish) int {
 // stay as they are, because their writer may have asked for one replica in a bucket with three.
 func (w wish) raises() bool { return w.chosen && w.tolerance > 0 }
 
-// Limits of the time that looking up the buckets of containers takes.
+// These constants limit the time spent on looking up which buckets have blocks in a container.
 const (
 	referencesPerRound = 300_000
 	keptPerReference   = 10 * time.Millisecond // the more rows a container has, the less often they are read
 )
 
-// wishes holds the choices of all buckets, and the buckets with blocks in each container. Copies and
-// deletions change the latter, so they are read again from time to time. All methods are safe for concurrent use.
+// wishes caches the choices of all buckets, and which buckets have blocks in each container. Copying and deleting
+// objects changes a container's buckets, so those entries expire. All methods are safe for concurrent use.
 type wishes struct {
 	mu         sync.Mutex
 	buckets    map[uint64]choice // by id; never changed in place

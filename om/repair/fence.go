@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxFenced is how many containers a round fences, in one entry of the log, and how many it forgets.
+// maxFenced limits how many containers one round fences, and also how many it forgets.
 const maxFenced = 1000
 
 // fenceDue reports whether a container has been closed for Config.FenceAfter. Preserved containers

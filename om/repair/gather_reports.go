@@ -19,7 +19,7 @@ type survey struct {
 	used      map[string]fleet.Status
 	ready     bool // each node has reported, or is dead
 	unsteady  bool // the container being assessed stays dirty: it is doubtful, or depends on om's list or free space
-	// targets can take a replica; domains are their failure domains.
+	// targets are the datanodes that can take a new replica, and domains are their failure domains.
 	targets []fleet.Candidate
 	domains []fleet.FailureDomain
 	*load

@@ -1,4 +1,4 @@
-// Which replicas and shards are known to have every block that was acknowledged.
+// This file determines which replicas and shards are known to hold every acknowledged block.
 //
 // Invariant: a block is acknowledged only when all members have it, or after its container has begun to close because
 // of a failed write (client.ensureRepair). So the members of a container are complete unless the container is doubtful:
@@ -31,8 +31,9 @@ type copyCount struct {
 	lastRound  *assessment
 }
 
-// Copies returns the copies of each container with blocks in use, whether their datanodes run or not. fresh has the
-// datanodes that have reported since the question was asked. leastAcks is how many of three replicas a write needs.
+// Copies returns the copies of each container that has blocks in use, including copies on datanodes
+// that are down. fresh holds the datanodes that have reported since the caller began its census.
+// leastAcks is how many of three replicas must acknowledge a write.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
 	n := m.newCopyCount(fresh, leastAcks)
 	groups, others, err := n.cleanCopies()
@@ -172,8 +173,8 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 	return complete
 }
 
-// mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ for a moment while
-// they write or delete blocks, so unless the container is doubtful, only a lasting difference counts.
+// mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ briefly
+// while they write or delete blocks, so unless the container is doubtful, only a lasting difference counts.
 func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
 	switch {
 	case !n.lastRound.doubts(c.Info) && !n.failed[c.Info.Id] && !c.Settled:

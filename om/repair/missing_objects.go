@@ -100,7 +100,7 @@ func (x *missingIndex) unsavedRows() (rows []*ompb.SetMissingBlocks) {
 	return rows
 }
 
-// saved notes that the metadata have a row.
+// saved records that a row was stored in the metadata. If the container's blocks have changed since, it stays unsaved.
 func (x *missingIndex) saved(row *ompb.SetMissingBlocks) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -177,9 +177,10 @@ func (m *Manager) LacksBlocks() bool {
 	return m.missing.count > 0 || containers > 0
 }
 
-// Checking reports whether blocks may be missing that this leader does not know of yet: a datanode has not reported its
-// incomplete replicas, or their check has not ended. fetching reports whether such a check needs the backup: one
-// complete shard removes its container from the missingIndex, but the other shards still have to read from the backup.
+// Checking reports whether there may be missing blocks that this leader does not know about yet,
+// because a datanode has not reported its incomplete replicas or because their check is still running.
+// fetching reports whether such a check needs the backup. (One complete shard removes its container
+// from the missingIndex, but the other shards still have to read from the backup.)
 //
 // A report of missing blocks moves from the datanode to a check, then to an order, then to the missingIndex. It enters
 // each stage before it leaves the previous one. Checking reads the stages in the same order, so it misses no report.
@@ -251,9 +252,9 @@ func (m *Manager) MissingObjects(ctx context.Context, op *ompb.ListMissingObject
 	return &ompb.Response{Result: &ompb.Response_MissingObjects{MissingObjects: page}}, nil
 }
 
-// missingObjects returns up to limit objects that have missing blocks, from the position
-// after. An object is listed once, with the first of its blocks that is missing. With past, the objects
-// are past versions.
+// missingObjects returns up to limit objects that have missing blocks, starting after the row key after.
+// Each object is listed once, with its first missing block. If past is set, it lists past versions and
+// parts of uploads instead.
 func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missingBlocks, past bool, after []byte,
 	limit int) (*ompb.MissingObjects, error) {
 	page := &ompb.MissingObjects{}

@@ -1,4 +1,4 @@
-// Whether the cluster has restored full redundancy after a datanode was restarted or replaced.
+// This file determines whether the cluster has restored full redundancy after a datanode was restarted or replaced.
 
 package repair
 
@@ -12,12 +12,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// RebuildWaitsFor says in words why the cluster may still lack replicas or shards after the start of a datanode. It
-// returns "" if everything that can be rebuilt is complete.
+// RebuildWaitsFor explains why the cluster may still lack replicas or shards after the start of a datanode.
+// It returns "" if everything that can be rebuilt is complete.
 //
-// Invariant: only what om has learned after the datanode's report of its containers counts. An empty datanode may
-// replace a datanode that om still considers healthy, so every datanode with containers must have sent a heartbeat
-// since then, or have been dead in the last round.
+// Invariant: the answer is based only on information that om received after the datanode reported its
+// containers. An empty datanode may replace a datanode that om still considers healthy, so every datanode
+// with containers must have sent a heartbeat since then, or have been dead in the last round.
 func (m *Manager) RebuildWaitsFor(node string) string {
 	value, compared := m.compared.Load(node)
 	if !compared {

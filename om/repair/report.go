@@ -141,8 +141,8 @@ func (m *Manager) Status() *ompb.ReplicationReport {
 	return m.withOrders(proto.CloneOf(m.last.Load().ReplicationReport))
 }
 
-// LongestShortage returns for how long this leader has seen a container with too few replicas or shards, 0 if there was
-// none in the last round.
+// LongestShortage returns the longest time for which any container has been short of replicas or shards, as
+// seen by this leader. It returns 0 if the last round found no such container.
 func (m *Manager) LongestShortage() (longest time.Duration) {
 	now := m.now()
 	for _, since := range m.last.Load().short {
@@ -167,15 +167,15 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	return m.Report(&ompb.GetReplication{})
 }
 
-// withOrders adds what is running now to a report.
+// withOrders adds the number of running orders and the state of the manager and the balancer to a report.
 func (m *Manager) withOrders(report *ompb.ReplicationReport) *ompb.ReplicationReport {
 	orders, _ := m.running.size()
 	report.Running, report.Orders, report.Balancer = !m.stopped.Load(), uint64(orders), m.lastBalancer().status()
 	return report
 }
 
-// Report assesses all containers now. It changes nothing. If the request asks for a plan, the report has
-// all steps that are necessary, also those that would have to wait for others.
+// Report assesses all containers now. It changes nothing. If the request asks for a plan, the report lists
+// all necessary steps, including those that would have to wait for others.
 func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, error) {
 	states := map[string]ompb.NodeState{}
 	for id, to := range op.GetPlan().GetNodeStates() {

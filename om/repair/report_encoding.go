@@ -16,7 +16,7 @@ func newEncodingReport(s *survey) *ompb.EncodingReport {
 	}
 }
 
-// stored is the part of a share that says how a container is stored. It is zero for an empty one.
+// stored is the part of a share that says how a container is stored. It is zero for an empty container.
 type stored struct {
 	bytes, disk, saved         uint64
 	scheme                     ompb.Scheme

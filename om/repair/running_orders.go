@@ -136,7 +136,7 @@ func (r *running) size() (tasks int, bytes uint64) {
 	return len(r.tasks), bytes
 }
 
-// order gives an order unless one is running for the replica.
+// order sends an order to a datanode, unless another order for the same replica is running.
 func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.Order) error {
 	p, t := s.replica(), &task{step: *s, progress: now, withdraw: func() {}}
 	r.mu.Lock()
@@ -145,7 +145,7 @@ func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.O
 		r.tasks[p] = t
 		r.damage.take(p, s.locals)
 	}
-	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard { // it may be gone even if the order seems to fail
+	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard { // even a failed order may delete the data
 		delete(r.verified, s.subject())
 	}
 	r.mu.Unlock()
@@ -277,7 +277,7 @@ func (r *running) expire(now time.Time) {
 	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })
 }
 
-// forget removes what earlier orders have shown about some replicas and shards, or whole containers.
+// forget discards the remembered results of earlier orders for the replicas, shards and containers that match gone.
 func (r *running) forget(gone func(heldKey) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

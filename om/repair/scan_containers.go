@@ -110,7 +110,7 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 	}
 }
 
-// noteLookups notes a container that is to be fenced or forgotten, or about which the round has to read more.
+// noteLookups notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
 func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluation.Verdict) {
 	info := c.Info
 	if s.fenceDue(info) && len(a.fence) < maxFenced {
@@ -132,9 +132,9 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	return now
 }
 
-// checks reports whether to compare a container's replicas with om's list of blocks: if one is known to
-// be incomplete, after a fence, and once per Config.CheckInterval. The time within the interval follows
-// from the container's id, so the work is spread and continues under a new leader.
+// checks reports whether a container's replicas are to be compared with om's list of blocks. That happens if a
+// replica is known to be incomplete, after a fence, and once per Config.CheckInterval. The time within the
+// interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule.
 func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
 	if c.Info.State < dnpb.ContainerState_CLOSED {
@@ -144,7 +144,7 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 		return true
 	}
 	due := last.late[id] || (!last.made.IsZero() && begins(id, last.made, a.made, s.cfg.CheckInterval))
-	if c.Lacks && !last.made.IsZero() { // their objects may have been deleted
+	if c.Lacks && !last.made.IsZero() { // the objects with missing blocks may have been deleted
 		due = due || begins(id, last.made, a.made, time.Hour)
 	}
 	if v.Health != evaluation.Healthy || len(v.Actions) > 0 {

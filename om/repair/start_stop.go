@@ -72,7 +72,7 @@ func (s *survey) balanceIfFull() {
 	if !full || tried || !s.ready || s.stopped.Load() || !s.uses(nil).far(s.cfg.BalancerThreshold/100) {
 		return
 	}
-	if s.startBalancer(nil) == nil { // else it is running
+	if s.startBalancer(nil) == nil { // an error means that the balancer is already running
 		s.balancedCapacity, s.balancedAt = capacity, s.at
 		s.log.Info().Msg("container balancer started, because some datanodes are nearly full and others are not")
 	}

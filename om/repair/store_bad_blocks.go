@@ -20,7 +20,7 @@ type storedBadBlocks struct {
 	rows map[replicaKey][]uint64 // local ids, in order
 }
 
-// LoadBadBlocks reads the bad blocks that earlier leaders knew, before the first round.
+// LoadBadBlocks reads the bad blocks that earlier leaders have stored. Call it before the first round.
 func (m *Manager) LoadBadBlocks(tx *table.Txn) {
 	for _, row := range table.BadBlocks.Scan(tx, nil, nil) {
 		at := replicaKey{row.Container, row.Node}

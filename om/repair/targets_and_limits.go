@@ -230,8 +230,8 @@ func repairOf(c evaluation.Container, node string) evaluation.Action {
 	return a
 }
 
-// reconcile adds a step if it is within the limits and there is no other for the replica. Repairs of
-// single blocks have no limits, because they move few bytes.
+// reconcile adds a step if it is within the limits and the replica has no other order. Repairs of single
+// blocks have no limits, because they move few bytes.
 func (p *plan) reconcile(s *step) *step {
 	if p.taken[s.replica()] || (s.locals == nil && !p.room(s.Node, s.source(), 1)) {
 		return nil
@@ -239,8 +239,8 @@ func (p *plan) reconcile(s *step) *step {
 	return p.add(s)
 }
 
-// room reports whether one more order to target and from source ("": any) is within the limits. share
-// is the fraction of the total limit that it can use.
+// room reports whether the limits allow one more order that copies from source to target. If source is "",
+// no source limit applies. share is the fraction of the cluster-wide limit that this kind of order may use.
 func (p *plan) room(target, source string, share float64) bool {
 	limit := p.cfg.Limit
 	total := max(1, int(math.Ceil(p.cfg.InflightFactor*float64(limit*len(p.targets))*share)))
@@ -279,8 +279,8 @@ func holds(c evaluation.Container, node string) bool {
 	})
 }
 
-// sources returns what an action can read from, best first: healthy nodes before stale ones, undamaged
-// logs before damaged ones, then the node with the fewest copies under way.
+// sources returns the replicas and shards that an action can read from, best first: healthy nodes before
+// stale ones, undamaged logs before damaged ones, then the node with the fewest copies under way.
 func (p *plan) sources(c evaluation.Container, a evaluation.Action) (list []source) {
 	all := slices.Concat(c.Shards, c.Strays)
 	for _, x := range c.Replicas {

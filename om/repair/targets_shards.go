@@ -29,7 +29,7 @@ func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
 	}
 }
 
-// idle reports whether a node can begin a conversion. Each carries out one at a time.
+// idle reports whether a node can begin a conversion. A node runs only one conversion at a time.
 func (p *plan) idle(node string) bool {
 	return p.unlimited || (!p.converting[node] && p.room(node, "", conversionShare))
 }
@@ -141,8 +141,8 @@ func (p *plan) writeShard(c *evaluation.Container, a evaluation.Action, balance 
 		&step{Action: a, container: c.Info.Id, sources: p.sources(*c, a), bytes: c.RebuildBytes(), balance: balance})
 }
 
-// spares returns the nodes that can get a shard of the container now. If none has room, a lost shard may also go to
-// one that has nearly enough: the replacement of a full disk must take all its shards.
+// spares returns the nodes that can take a shard of the container now. If no node has enough room, a lost shard may go
+// to a node that has nearly enough, because the replacement for a full disk must be able to take all its shards.
 func (p *plan) spares(c *evaluation.Container, lost bool) []fleet.Candidate {
 	unfit := func(n fleet.Candidate) bool {
 		return slices.Contains(c.Info.Nodes, n.ID) || p.taken[replicaKey{c.Info.Id, n.ID}] || !p.room(n.ID, "", 1)
