@@ -56,7 +56,7 @@ func (s *Set) create(ctx context.Context) error {
 	return s.beginJournal(ctx, disks, om)
 }
 
-// checkInitialDisks returns an error unless a store can get its labels on all these disks.
+// checkInitialDisks returns an error unless all these disks can be used to create a store.
 func checkInitialDisks(disks []*Disk) error {
 	for _, d := range disks {
 		err := d.Trouble()
@@ -77,7 +77,8 @@ func checkInitialDisks(disks []*Disk) error {
 	return nil
 }
 
-// findOM returns the directory of the om of a store that had a single folder or was restored, "" for a new store.
+// findOM returns om's directory if the store had a single folder or was restored from a backup. For a
+// new store, it returns "".
 func findOM(disks []*Disk) (string, error) {
 	var dirs []string
 	for _, d := range disks {
@@ -108,7 +109,7 @@ func checkOnlyOM(dir string) error {
 	return err
 }
 
-// firstBase writes a base before there is a label that names the copies.
+// firstBase writes the initial base of a journal, before any label says which disks hold the journal.
 type firstBase struct{ Journal }
 
 func (b firstBase) AddBasePart(index uint64, n int, part []byte, last bool) error {
@@ -137,7 +138,7 @@ func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error
 	return s.step(ctx, s.auth.draft())
 }
 
-// restoreJournal replaces the journal by the state of the om in dir. The old one is kept under another name.
+// restoreJournal replaces the journal by the state of the om in dir. The old journal is kept under another name.
 func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) error {
 	at, err := raftnode.Inspect(dir)
 	if err != nil {

@@ -27,20 +27,20 @@ func defaultPatience() patience {
 		awake: 2 * time.Minute}
 }
 
-// Disk is the owner of a folder, from the time when it is examined until its disk fails or goes away. A disk that
-// returns gets a new owner.
+// Disk manages one folder of the store, from the time the folder is examined until its disk fails or
+// disappears. If the disk returns, a new Disk is created for the folder.
 //
 // A call to a disk may never return. The Disk therefore runs its operations in sequence, each in a separate goroutine,
 // and callers wait with a deadline (see each). Nothing waits for the goroutine of an operation that is overdue.
 type Disk struct {
 	Path string
 
-	// The first operation sets these.
+	// These fields are set by the first operation, examine.
 	contents
 	root *os.Root // so that nothing is written below the mount point after an unmount
 	lock *dirlock.Lock
 
-	// Only operations use these.
+	// These fields are accessed only by operations, so they need no lock.
 	log         *os.File // the newest log file of the journal
 	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
 
@@ -99,10 +99,10 @@ func (d *Disk) Space() (capacity, free uint64) {
 	return d.capacity, d.free
 }
 
-// Fail stops using the disk, which is tried again after a while.
+// Fail takes the disk out of use, and schedules a retry.
 func (d *Disk) Fail(why error) { d.end(why, true) }
 
-// end stops using the folder, and closes it after the operations that have been started.
+// end takes the folder out of use, and closes it once the pending operations have finished.
 func (d *Disk) end(why error, retry bool) {
 	d.mu.Lock()
 	first := d.ended == nil
@@ -144,7 +144,7 @@ func (d *Disk) start(f func()) <-chan struct{} {
 	return done
 }
 
-// giveUp marks the disk as not answering until the operations that have been started have ended.
+// giveUp marks the disk as unresponsive until its pending operations have finished.
 func (d *Disk) giveUp() {
 	d.mu.Lock()
 	d.overdue++
@@ -254,7 +254,7 @@ func writeSynced(f *os.File, data []byte, offset int64) error {
 	return f.Sync()
 }
 
-// replaceFile gives a file its content atomically and durably, and creates its folder if necessary.
+// replaceFile writes a file atomically and durably, and creates its folder if necessary.
 func replaceFile(root *os.Root, name string, data []byte) error {
 	dir, temporary := filepath.Dir(name), name+".tmp"
 	if err := root.Mkdir(dir, 0o750); err == nil {
@@ -290,7 +290,7 @@ func Folder(path string) *Disk { return &Disk{Path: path, examined: true} }
 // Asleep reports whether a disk has been idle for so long that Do allows it extra time to spin up.
 func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.o.patience) }
 
-// Do runs f as an operation of a disk, and fails if the disk does not answer soon. f may then still run.
+// Do runs f as an operation of a disk, with a timeout. After a timeout, f may still be running.
 func (s *Set) Do(ctx context.Context, d *Disk, f func() error) error {
 	p := s.o.patience
 	if !d.asleep(p) {

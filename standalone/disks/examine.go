@@ -20,9 +20,9 @@ import (
 
 // Names in a folder, besides the label, the journal and the keys.
 const (
-	// ListFile keeps a server with one folder from using the folder.
+	// ListFile marks a folder as one of several disks, so that a single-folder server refuses to use it.
 	ListFile = "folders"
-	// NewFile is an empty file that an operator creates, to say that an empty folder may be filled.
+	// NewFile is an empty file that an operator creates to confirm that the store may use an empty folder.
 	NewFile = "new"
 	// TablesPrefix begins the name of a folder with om's tables.
 	TablesPrefix = "tables-"
@@ -52,8 +52,8 @@ type contents struct {
 // blank reports whether the folder has no trace of a store.
 func (c *contents) blank() bool { return c.label.Generation == 0 && c.node == "" && !c.hasOM }
 
-// checkEmpty returns an error if a blank folder contains files that do not belong to the store. A datanode or om that
-// was still running when its disk went away may have left a folder.
+// checkEmpty returns an error if a blank folder contains files that do not belong to the store. A datanode
+// or om that was still running when its disk went away may have left a subfolder behind, which is ignored.
 func (c *contents) checkEmpty() error {
 	for _, name := range c.others {
 		harmless := slices.Contains([]string{"lost+found", "in_use.lock", ListFile + ".tmp", firstDir}, name)
@@ -91,7 +91,8 @@ func placeOf(path string) place {
 	return place{uint64(stat.Dev), stat.Ino, info.IsDir(), info.ModTime()} //nolint:unconvert // other systems
 }
 
-// examine is the first operation of a Disk. It locks a folder that has data, and writes nothing to one that has none.
+// examine is the first operation of a Disk, and reads what the folder contains. It locks the folder
+// only if a store has data there, and writes nothing otherwise.
 func (d *Disk) examine(o *Options) (err error) {
 	d.notePlace() // first, so that watch sees what changes from now on
 	defer func() {
@@ -192,8 +193,8 @@ func (d *Disk) measure() {
 	}
 }
 
-// watch looks in the background whether another folder has appeared at the path, and how full the disk is. The kernel
-// answers from its caches, so a disk that sleeps does not wake up.
+// watch checks in the background whether another folder has appeared at the path, and how full the disk is.
+// The kernel answers from its caches, so a disk that sleeps does not wake up.
 func (d *Disk) watch() {
 	d.mu.Lock()
 	examined, before, inUse, wasUsed := d.examined, d.place, d.id != "" && d.ended == nil, d.id != ""
@@ -226,8 +227,8 @@ const (
 	longestPause  = time.Hour
 )
 
-// successor returns a new Disk for the same path if d has ended and the folder is due to be examined again. Otherwise
-// it returns nil.
+// successor returns a new Disk for the same path if d is out of use and the folder is due to be examined
+// again. Otherwise it returns nil.
 func (d *Disk) successor() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()

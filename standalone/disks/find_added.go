@@ -66,8 +66,8 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels is an operation that returns the added disks that match a pattern, if their labels have one of
-// Options.Paths.
+// findLabels is an operation that searches the folders matching a glob pattern. It returns, by disk id, the
+// paths of disks that were added to a store that also used one of Options.Paths.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }

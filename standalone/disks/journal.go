@@ -25,7 +25,7 @@ type Journal struct {
 	ctx context.Context
 }
 
-// Journal returns a Journal whose calls end with ctx.
+// Journal returns a Journal whose calls are cancelled when ctx is done.
 func (s *Set) Journal(ctx context.Context) Journal { return Journal{s, ctx} }
 
 // retryPause is the time between two attempts to write the journal while too few disks work.
@@ -49,7 +49,8 @@ func (j Journal) durably(f func(*journal) error) error {
 	return err
 }
 
-// lockDurable locks Set.writing at a moment when all named copies are current.
+// lockDurable waits until all copies that the label names are current, and returns with Set.writing
+// locked unless it fails.
 func (j Journal) lockDurable() error {
 	for s := j.set; ; ticks.Sleep(j.ctx, retryPause) {
 		if err := j.ctx.Err(); err != nil {

@@ -51,7 +51,8 @@ func (d *Disk) listJournal() (map[string]int64, error) {
 	return sizes, nil
 }
 
-// readCopies returns a file from each of the disks. A copy that cannot be read is empty, unless its disk hangs.
+// readCopies reads a file from each of the disks, and merges the copies. An unreadable copy counts as
+// empty. bad reports damage that no copy can make up for; see merge.
 func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all []outcome[[]byte], m merged, bad bool) {
 	all = each(ctx, s.o.patience, false, disks, func(d *Disk) ([]byte, error) {
 		return uncached.ReadFileIn(d.root, filepath.Join(journalDir, name))
@@ -107,7 +108,7 @@ func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 	return nil
 }
 
-// load returns a file that is not the tail, and repairs the copies of it that differ.
+// load reads a journal file other than the tail from all sources, and rewrites any copy that is damaged.
 func (s *Set) load(ctx context.Context, sources []*Disk, name string, size int64) (merged, error) {
 	all, m, _ := s.readCopies(ctx, sources, name)
 	if int64(len(m.content)) != size {
@@ -166,7 +167,7 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 		if j.current[d] {
 			return true
 		}
-		// If no copy has a good version of a file, the disk is as good as the others. A new base repairs that.
+		// If a file is damaged in all copies, this disk is no worse than the others. A new base repairs the damage.
 		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.files)
 		if errors.Is(err, errDamaged) && slices.Contains(s.auth.state.Journal, d.ID()) {
 			s.damagedAt.Store(j.last)
@@ -199,7 +200,7 @@ func (j *journal) currentOf(disks []*Disk) []*Disk {
 	return slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return !j.current[d] })
 }
 
-// prune starts to delete the files of copies that are not part of the journal. The caller holds s.writing.
+// prune deletes, in the background, the files that are no longer part of the journal. The caller holds s.writing.
 func (s *Set) prune(disks []*Disk) {
 	keep := s.journal.names()
 	for _, d := range disks {

@@ -13,12 +13,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 )
 
-// journal is what the copies of om's journal must contain. Each copy is a folder with the same files:
+// journal describes the expected contents of om's journal. Each copy of the journal is a folder with these files:
 //
 //	base-INDEX-PART, base-INDEX-PART.last   om's tables as of an entry, in parts; the last one completes the base
 //	log-INDEX                               the entries from INDEX on; only the newest of these files grows
 //
-// The base before the newest is kept too, with the log after it, while there is room.
+// The previous base and the log after it are also kept, as long as there is room.
 //
 // A file is a sequence of records. A record consists of recordMagic, a CRC32C u32, the length u32 of its data, the
 // index u64 of its last entry, and the data. The checksum also covers the file's name and the record's offset.
@@ -152,7 +152,7 @@ func (j *journal) forgetBrokenBases() {
 	}
 }
 
-// names returns the names of all files in order: the bases, the log, and so the tail last.
+// names returns the names of all files in order: first the bases, then the log files, which end with the tail.
 func (j *journal) names() []string { return append(slices.Sorted(maps.Keys(j.files)), j.tail) }
 
 // base returns the index of the newest complete base, 0 if there is none.
@@ -178,7 +178,7 @@ func (j *journal) baseBefore(limit uint64) (index uint64) {
 	return index
 }
 
-// logWith returns the name of the log file with an entry, "" if the log begins later.
+// logWith returns the name of the log file that contains the entry at index, or "" if the log begins after that entry.
 func (j *journal) logWith(index uint64) (file string) {
 	for _, name := range j.names() {
 		if isLog(name) && name <= logName(index) {
@@ -188,7 +188,7 @@ func (j *journal) logWith(index uint64) (file string) {
 	return file
 }
 
-// trim forgets all bases but the last two complete ones, and the log before them.
+// trim forgets all bases except the last two complete ones, and also forgets the log that precedes those two.
 func (j *journal) trim() { j.files = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
 
 // dropPrevious forgets everything that the newest complete base replaces. The parts of a newer base stay.

@@ -12,8 +12,9 @@ import (
 // ErrFull means that changes must wait, because too few disks have room for them.
 var ErrFull = errors.New("too few disks have room for a copy of the metadata")
 
-// fewestCopies returns how many copies of the journal a change needs. Each failed or hanging disk lowers the number by
-// one, because it counts as one of the losses that the store must survive. A full disk does not lower the number.
+// fewestCopies returns how many copies of the journal a change needs. Each failed or hanging disk
+// lowers the number by one, because that disk counts as one of the losses that the store must survive.
+// A full disk does not lower the number.
 func (s *Set) fewestCopies(now state) int {
 	return wantedCopies(len(now.Members), s.o.Parity) - (len(now.Members) - len(s.working(now.voters())))
 }
@@ -53,8 +54,8 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 	return kept, nil
 }
 
-// CheckScheme refuses a scheme that survives the loss of more disks than the journal, because the objects are of no use
-// without their metadata. A scheme that needs more disks than the store has is left to om, which refuses it.
+// CheckScheme refuses a scheme that tolerates more lost disks than the journal does, because the objects are of no
+// use without their metadata. A scheme that needs more disks than the store has is left to om, which refuses it.
 func (s *Set) CheckScheme(scheme ompb.Scheme) error {
 	disks := len(s.committed().Members)
 	if copies := wantedCopies(disks, s.o.Parity); scheme.Parity >= copies && scheme.Shards() <= disks {

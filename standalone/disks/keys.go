@@ -77,7 +77,7 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 		"file to all folders, and keep the others in a safe place; then start again", strings.Join(paths, " "))
 }
 
-// furnish is an operation that gives a disk the ListFile and the keys.
+// furnish is an operation that writes the ListFile and the key files to a disk.
 func (s *Set) furnish(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *Set) furnish(d *Disk) error {
 		}
 	}
 	if d.markedNew {
-		_ = d.root.Remove(NewFile) // it does no harm
+		_ = d.root.Remove(NewFile) // a leftover file is harmless
 	}
 	for name, right := range s.keys {
 		if own, has := d.keys[name]; !has || checksum(own) != checksum(right) {

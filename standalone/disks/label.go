@@ -29,7 +29,7 @@ type state struct {
 	version
 	Members []Member
 	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to Most entries
-	// Before has the ids of the voters before a change of the members, until that change is complete.
+	// Before holds the ids of the previous voters while a membership change is in progress.
 	Before  []string          `json:",omitempty"`
 	InUse   []string          // ids of the disks to which this state was written
 	Journal []string          // of these, the ones with a complete copy of the journal
@@ -38,7 +38,7 @@ type state struct {
 	Keys    map[string]string // checksums of the key files, by name
 }
 
-// version orders the states of a store. Generation 0 is that of a disk which has not got its first state yet.
+// version orders the states of a store. Generation 0 means that no state has been written to the disk yet.
 type version struct {
 	Recovery   uint64 // time of the last Recover in microseconds since 1970, 0 if there was none
 	Generation uint64
@@ -113,9 +113,9 @@ func (s *state) retire(id, successor string) {
 	}
 }
 
-// The file has two copies of the label, each padded with zeros: the format and JSON, with a checksum. They are
-// overwritten one after the other, so a label survives a torn write and a damaged sector, and can be changed on a full
-// disk.
+// The label file holds two copies of the label. Each copy consists of the format version, JSON and a
+// checksum, padded with zeros. The copies are overwritten in place, one after the other, so a label
+// survives a torn write or a damaged sector, and can be changed on a full disk.
 const (
 	labelFile  = "label"
 	labelBytes = 64 << 10

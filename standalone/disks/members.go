@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// tendInterval is how often the folders are looked at.
+// tendInterval is how often the folders are checked for changes.
 const tendInterval = 2 * time.Second
 
 // Why a folder is not used.
@@ -44,7 +44,7 @@ func (s *Set) Run(ctx context.Context) {
 	}
 }
 
-// at returns the owner of a path, nil if there is none.
+// at returns the Disk for a path, or nil if there is none.
 func (s *Set) at(path string) *Disk {
 	for _, d := range s.all() {
 		if d.Path == path {
@@ -54,7 +54,7 @@ func (s *Set) at(path string) *Disk {
 	return nil
 }
 
-// place makes d the owner of its path.
+// place adds d to the set, replacing any Disk with the same path.
 func (s *Set) place(d *Disk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ func (s *Set) tend(ctx context.Context) error {
 	for _, d := range s.all() {
 		if next := d.successor(); next != nil {
 			s.place(next)
-			next.start(func() { _ = next.examine(&s.o) }) // it keeps its error, and a later round finds the result
+			next.start(func() { _ = next.examine(&s.o) }) // a later round finds the result in the Disk
 		}
 	}
 	for _, d := range s.answering() {
@@ -238,7 +238,7 @@ func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 	return err
 }
 
-// Welcomed records that om has the datanodes of a member in service again, see Member.Returned.
+// Welcomed clears Member.Returned, once om has put the member's datanodes back into service.
 func (s *Set) Welcomed(ctx context.Context, id string) error {
 	return s.change(ctx, func(next *state) {
 		if m := next.member(id); m != nil {
@@ -252,8 +252,8 @@ func (s *state) drop(id string) {
 	s.Journal = slices.DeleteFunc(s.Journal, func(other string) bool { return other == id })
 }
 
-// Add makes a folder a disk of the store. It takes the place of a missing member that had the same path. Without force,
-// a folder that is new to the store must be empty and on a disk of its own.
+// Add makes a folder a disk of the store. The new disk replaces a missing member that had the same path.
+// Without force, a folder that is new to the store must be empty and on a disk of its own.
 func (s *Set) Add(ctx context.Context, path string, force bool) error {
 	if err := s.admitMu.LockContext(ctx); err != nil {
 		return err

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// ReadOnly reports whether a disk is still at its path, and its file system refuses all writes, as ext4 does after an
-// error. The kernel knows that without using the disk, so a slow answer means that the disk hangs. Unless the caller is
-// patient, ReadOnly then gives up after a moment.
+// ReadOnly reports whether a disk is still at its path but its file system has become read-only, as ext4
+// does after an error. The kernel can answer without accessing the disk, so a slow answer means that the
+// disk hangs. ReadOnly therefore uses a short timeout unless patient is set.
 func (s *Set) ReadOnly(ctx context.Context, d *Disk, patient bool) bool {
 	p := s.o.patience
 	if !patient {
@@ -25,8 +25,8 @@ func (s *Set) ReadOnly(ctx context.Context, d *Disk, patient bool) bool {
 	return errors.Is(err, syscall.EROFS)
 }
 
-// FoundReadOnly returns the folders that are not used because a write has found them read-only, each with the id of its
-// first datanode, or with "". It uses no disk.
+// FoundReadOnly returns the folders that were taken out of use because they are read-only. Each maps to the
+// id of its first datanode, or to "". FoundReadOnly does no I/O.
 func (s *Set) FoundReadOnly() map[*Disk]string {
 	found := map[*Disk]string{}
 	for _, d := range s.all() {

@@ -1,6 +1,6 @@
-// Package disks keeps the disks of one machine together as a store. It knows each disk by its label, decides whether
-// those that work may be written to, and mirrors om's journal on some of them. No caller waits long for a disk that
-// hangs. DESIGN.md gives the reasons.
+// Package disks combines the disks of one machine into a store. It identifies each disk by its label,
+// decides whether enough disks work to allow writes, and mirrors om's journal on some of them. No caller
+// waits long for a disk that hangs. standalone/DESIGN.md gives the reasons.
 //
 // # A folder
 //
@@ -10,7 +10,7 @@
 //	journal/        on some disks, see journal
 //	admin.key, sse.key, om/secret.key
 //
-// Package local adds a datanode, and on one disk om's tables.
+// Package standalone adds a datanode to each folder, and om's tables to one of them.
 package disks
 
 import (
@@ -38,7 +38,7 @@ type Options struct {
 	// Parity is the number of parity shards that the user has chosen, 0 if there is no such choice. The journal
 	// survives the loss of as many disks.
 	Parity int
-	// Keys is called at the start with the key files that the disks have, and adds those that are missing. Optional.
+	// Keys, if not nil, is called at startup with the key files found on the disks, and adds any missing keys.
 	Keys  func(keys map[string][]byte) error
 	Fstab string // for tests; "" is /etc/fstab
 	Log   zerolog.Logger
@@ -77,7 +77,7 @@ var (
 	errNoJournal = errors.New("no disk with a copy of the metadata can be written to")
 )
 
-// all returns the owners of all folders.
+// all returns the Disk of every folder, including folders that are not in use.
 func (s *Set) all() []*Disk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,7 +111,7 @@ func idsOf(disks []*Disk) (ids []string) {
 	return ids
 }
 
-// change is settle for callers that do not hold s.writing.
+// change locks s.writing and calls settle.
 func (s *Set) change(ctx context.Context, edit func(*state)) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
@@ -224,10 +224,10 @@ func (s *Set) SetNodes(ctx context.Context, cluster string, nodes map[string][]s
 	})
 }
 
-// Grown reports whether the store had one folder until this start.
+// Grown reports whether this start has converted a single-folder store into a store on several disks.
 func (s *Set) Grown() bool { return s.grown }
 
-// Close releases the folders, except those whose disks do not answer. Run must have ended.
+// Close releases the folders, except those whose disks do not answer. Run must have returned.
 func (s *Set) Close() error {
 	var answering []*Disk
 	for _, d := range s.all() {

@@ -120,7 +120,7 @@ func (s *Set) checkDistinct() error {
 	return nil
 }
 
-// answering returns the folders that could be examined, and have no trouble.
+// answering returns the folders that were examined successfully and are still usable.
 func (s *Set) answering() []*Disk {
 	return slices.DeleteFunc(s.all(), func(d *Disk) bool { return d.Trouble() != nil })
 }

@@ -17,7 +17,7 @@ type Status struct {
 	Damaged       bool  // no copy has all of the journal; om is asked for a new base with its next entry
 	// Bearable is the number of disk losses that the store is designed to survive.
 	Bearable int
-	// The journal lacks copies although enough disks work, usually because they are being made.
+	// FewCopies is set if the journal lacks copies although enough disks work, usually because copying is in progress.
 	FewCopies bool
 	// Unnamed lists the paths of members that are not in Options.Paths and that checkNoneAdded may fail to find. It is
 	// set only if the other members number at most Bearable, so that all of them could be lost.
@@ -67,7 +67,7 @@ func (s *Set) Status() Status {
 	return st
 }
 
-// Limits returns Stuck and NoRoomForCopy of the Status, at less cost.
+// Limits returns Status.NoRoomForCopy and Status.Stuck without the cost of computing the whole Status.
 func (s *Set) Limits() (noRoomForCopy bool, stuck error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,12 +85,12 @@ func (s *Set) whyStuck() error {
 // Cluster returns the id that SetNodes has recorded.
 func (s *Set) Cluster() string { return s.committed().Cluster }
 
-// Removed reports whether the trouble of a folder is that its disk was removed from the store.
+// Removed reports whether a folder is unused because its disk was removed from the store.
 func (i Info) Removed() bool {
 	return errors.Is(i.Trouble, errRemoved) || errors.Is(i.Trouble, errVacated)
 }
 
-// whyMissing returns the trouble of a member that does not work.
+// whyMissing returns the reason why a member cannot be used.
 func (s *Set) whyMissing(m Member) error {
 	d := s.at(m.Path)
 	isThere := func(o Member) bool { return o.ID != m.ID && (o.ID == d.ID() || slices.Contains(o.Nodes, d.node)) }
@@ -111,7 +111,7 @@ func (s *Set) whyMissing(m Member) error {
 	return errors.New("the folder does not have its label")
 }
 
-// JournalBytes returns the size of one copy of the journal.
+// JournalBytes returns the size of the newest base and the log after it, not counting the newest log file.
 func (s *Set) JournalBytes(ctx context.Context) (bytes int64, err error) {
 	err = s.Journal(ctx).durably(func(files *journal) error {
 		base, log := files.sizes()

@@ -20,14 +20,15 @@ import "slices"
 //
 // TestWhoMayWrite tries all orders of starts, failures and crashes for small stores.
 type authority struct {
-	state    state   // the last committed one, or before the first commit the newest that was found
-	reserved uint64  // the highest generation that is known
-	found    []label // at the start; nil after the first commit
-	steady   []string
-	open     bool // there is no commit since the start or since the last proposal
+	state    state    // the last committed one, or before the first commit the newest that was found
+	reserved uint64   // the highest generation that is known
+	found    []label  // the labels read at startup; nil after the first commit
+	steady   []string // the disks that were in use in the last commit and in every proposal since
+	open     bool     // there is no commit since the start or since the last proposal
 }
 
-// newAuthority returns the authority of a server that has found these labels of one store, at least one.
+// newAuthority returns the authority of a server that has found these labels. There must be at least
+// one label, and all must belong to the same store.
 func newAuthority(found []label) authority {
 	a := authority{found: found, open: true}
 	a.state = slices.MaxFunc(found, func(x, y label) int { return x.compare(y.version) }).state
