@@ -1,5 +1,6 @@
-// The budgets of the history. They count only what has no protection: neither originals, nor what snapshots show, nor
-// what an administrator's undo has replaced.
+// This file enforces the space budgets of the history. Only unprotected past versions count towards a
+// budget. That excludes originals (see give_way.go), versions that a snapshot shows, and versions that
+// an administrator's undo has replaced.
 
 package history
 
@@ -13,15 +14,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// survey is how much of a bucket's history is protected. Finding that out reads all of it.
+// survey caches how much of a bucket's history is protected, because computing that reads the whole history.
 type survey struct {
-	of        [3]uint64 // the past versions, their bytes, and the first removal of the day at that time
+	of        [3]uint64 // the bucket's Objects, Bytes and first when it was surveyed
 	protected uint64    // bytes
-	again     time.Time // not before this time, so that surveys take a hundredth of the time at most
+	again     time.Time // the earliest time of the next survey, which limits surveys to 1% of the time
 }
 
-// keepBudgets drops past versions of buckets that have more than their quota and than a hundredth of the capacity. If
-// all together have more than a quarter, those with the most give way. bytes is the size of all histories.
+// keepBudgets evicts past versions from each bucket whose unprotected history exceeds both its quota
+// and 1% of the capacity. If the unprotected history of all buckets exceeds 25% of the capacity, it
+// also evicts, starting with the bucket that has the most. bytes is the total size of all histories.
 func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes, capacity uint64) (more bool, err error) {
 	if capacity == 0 { // unknown
 		return false, nil
@@ -45,7 +47,7 @@ func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes, capacity uin
 	return more, err
 }
 
-// byUnprotected returns the buckets with their unprotected bytes, the one with the most first.
+// byUnprotected returns a copy of buckets with the field unprotected set, sorted by that field in descending order.
 func (s *Service) byUnprotected(buckets []bucket) ([]bucket, error) {
 	buckets = slices.Clone(buckets)
 	err := s.node.View(func(tx *table.Txn) error {

@@ -20,14 +20,14 @@ func (s *Service) copyFork(ctx context.Context, b bucket) (bool, error) {
 	return resp.GetBucket().GetFork() != nil, err
 }
 
-// hasExpired reports whether a bucket is a fork whose lifetime is over. Snapshots keep it.
+// hasExpired reports whether a bucket is a fork whose lifetime is over. A fork with snapshots does not expire.
 func (s *Service) hasExpired(b bucket) bool {
 	return b.ExpiresNs != 0 && b.ExpiresNs < s.clock.Now().Earliest.UnixNano() && s.clock.Good() &&
 		b.Deleted == nil && !b.Copying && b.Snapshots == 0
 }
 
-// deleteFork deletes a page of what an expired fork contains, or else the fork, and reports whether there is more.
-// These are ordinary deletions, so they can be undone.
+// deleteFork deletes a page of an expired fork's contents, or the fork itself once it is empty, and reports
+// whether more work remains. These are ordinary deletions, so they can be undone.
 func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	var req *ompb.Request
 	if err := s.node.View(func(tx *table.Txn) error { req = nextDeletion(tx, b); return tx.Err() }); err != nil {
@@ -44,8 +44,8 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	return req.GetDeleteBucket() == nil, err
 }
 
-// nextDeletion returns the next request that deletes a fork, or nil if it is gone or has object lock. Each request has
-// a condition that a new bucket with the same name does not meet, unless it is empty.
+// nextDeletion returns the next request needed to delete a fork, or nil if the fork is gone or has object lock. If
+// a new bucket takes the fork's name in the meantime, the request cannot affect that bucket unless it is empty.
 func nextDeletion(tx *table.Txn, b bucket) *ompb.Request {
 	ref := b.ref()
 	if info := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: ref})).GetBucket(); info.GetId() != b.id ||

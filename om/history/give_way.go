@@ -1,9 +1,9 @@
-// Which past versions of a bucket are dropped before the end of its window, and in which order.
+// This file decides which past versions of a bucket are evicted before its undo window ends, and in which order.
 //
-// The originals of a bucket are the versions that it had before its first removal of the last day. They are at most one
-// copy of its content, however often that is rewritten.
+// A bucket's originals are the versions that it held just before its first removal in the last 24 hours.
+// They amount to at most one copy of the bucket's content, no matter how often the content is rewritten.
 //
-// Invariant: an original that is older than a day, and whatever a snapshot shows, is never dropped here.
+// Invariant: originals that are older than a day, and versions that a snapshot shows, are never evicted.
 
 package history
 
@@ -16,10 +16,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// demand is an amount of history that has to go.
+// demand is an amount of history that has to be evicted.
 type demand struct {
-	where string // space is short there; "": a budget is exceeded
-	rows  bool   // it counts past versions, and not bytes
+	where string // where space is short, or "" if a budget is exceeded
+	rows  bool   // left counts past versions rather than bytes
 	left  uint64
 }
 
@@ -30,17 +30,17 @@ func (d *demand) measure(objects, bytes uint64) uint64 {
 	return bytes
 }
 
-// pass is a way through the removals of a bucket that drops some of them.
+// pass selects the past versions that one scan of a bucket's removals evicts.
 type pass struct {
-	maxLife time.Duration // only versions that lived less; 0: all
+	maxLife time.Duration // only versions with a shorter lifetime; 0 means no limit
 	undone  bool          // also what an administrator's undo has replaced
 	young   bool          // also originals, if they are younger than a day
 }
 
-// ledger is what the leader remembers of a bucket's history. A new leader begins again.
+// ledger holds the progress of eviction in one bucket. It is kept in memory, so a new leader starts over.
 type ledger struct {
-	pins   uint64          // their sum; when it changes, the ledger begins again
-	resume map[pass][]byte // the removal at which a pass goes on; what it has passed stays protected
+	pins   uint64          // the sum of the pinned indexes; the ledger is reset when the sum changes
+	resume map[pass][]byte // the removal at which each pass resumes; skipped versions are not revisited
 	survey survey
 }
 
@@ -55,9 +55,9 @@ func (s *Service) ledgerOf(b bucket) *ledger {
 	return s.ledgers[b.id]
 }
 
-// giveWay drops past versions that are not originals, the short-lived ones first. It keeps those that are needed to
-// take an administrator's undo back. Like the functions below, it stops after a full page, or when the demand is met.
-// It reports false if it has not stopped, because nothing is left.
+// giveWay evicts past versions other than originals, starting with the short-lived ones. It keeps the
+// versions needed to reverse an administrator's undo. As in thin and drop, stop is true after a full page
+// or once the demand is met, and false if nothing is left to evict.
 func (s *Service) giveWay(ctx context.Context, a agenda, b bucket, d *demand) (stop bool, err error) {
 	for _, life := range []time.Duration{time.Minute, time.Hour} {
 		if stop, err = s.thin(ctx, a, b, pass{maxLife: life}, d); stop || err != nil {
@@ -75,7 +75,7 @@ func (s *Service) giveWay(ctx context.Context, a agenda, b bucket, d *demand) (s
 	return s.thin(ctx, a, b, pass{}, d)
 }
 
-// thin continues a pass.
+// thin evicts the next page of the past versions that a pass selects.
 func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *demand) (stop bool, err error) {
 	if b.first == 0 {
 		return false, nil
@@ -86,7 +86,7 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 		ToIndex: a.applied, WrittenFrom: max(b.first, a.old+1), MaxLifeNs: int64(p.maxLife),
 		KeepUndone: !p.undone,
 	}
-	if b.disposable { // its objects have the dates of the source, but are copies of today
+	if b.disposable { // the fork's objects are recent copies, although they have the source's dates
 		op.WrittenFrom = 1
 	} else if p.young {
 		op.WrittenFrom = a.old + 1
@@ -106,7 +106,7 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 	return stop, nil
 }
 
-// drop completes op, carries it out, and subtracts the result from the demand.
+// drop sets the bucket and the limit in op, executes op, and subtracts the evicted amount from the demand.
 func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	d *demand) (dropped *ompb.Dropped, stop bool, err error) {
 	if op.BucketId = b.id; d.rows {

@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	// A round reads the histories of all buckets, also of deleted ones, of which test jobs leave thousands. For
-	// each bucketsPerStep of them, rounds are an interval further apart and do a page more, up to maxSteps.
+	// A round reads the histories of all buckets, including deleted buckets, of which test jobs can
+	// leave thousands. For every bucketsPerStep histories, up to maxSteps times, the pause between
+	// rounds grows by one interval and the work per bucket grows by one page.
 	bucketsPerStep, maxSteps = 1000, 30
 )
 
@@ -90,7 +91,7 @@ func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 	return more, err
 }
 
-// Configure logs this om's default window, unless the metadata has it already.
+// Configure writes this om's default undo window to the raft log, unless the metadata already has that value.
 func (s *Service) Configure(ctx context.Context) error {
 	var all *ompb.ClusterHistory
 	err := s.node.View(func(tx *table.Txn) error {
@@ -115,7 +116,7 @@ type bucket struct {
 	next uint64 // raft index of the oldest removal that may expire; 0: there is none
 	due  uint64 // removals up to this raft index have left the window
 
-	// These are set if it has past versions.
+	// These fields are set only if the bucket has past versions.
 	first       uint64 // raft index of the first removal of the last day within the window; 0: there is none
 	path        string // such as /s3v/photos
 	quota       uint64 // in bytes, see state.SpaceQuota
@@ -136,7 +137,7 @@ type agenda struct {
 	momentsBefore int64  // the moments before this time expire; 0: none do
 }
 
-// Round does a few pages of each kind of work for each bucket, so that none waits for another, and
+// Round does a few pages of each kind of work for each bucket, so that no bucket waits for another, and
 // reports whether there is more to do at once. If it fails for one bucket, it continues with the others.
 func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	if err := s.Configure(ctx); err != nil {
@@ -184,7 +185,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	return more, errors.Join(errs...)
 }
 
-// PastBytes returns the size of all past versions. With many buckets, it is that of the last round.
+// PastBytes returns the size of all past versions. If there are many buckets, the value is cached from the last round.
 func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
 	if counted := s.past.Load(); counted != nil {
 		return *counted
@@ -220,7 +221,7 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 	return a
 }
 
-// pages does the pages of one kind that a bucket gets in a round, and reports whether there are more.
+// pages calls page as often as one round allows for a bucket, and reports whether more work remains.
 func (s *Service) pages(ctx context.Context, b bucket,
 	page func(context.Context, bucket) (bool, error)) (more bool, err error) {
 	for range 1 + s.steps {

@@ -14,7 +14,7 @@ const (
 	maxCounted      = 1_000_000 // keys; an accident for which more would have to be counted is a mass change
 )
 
-// watched is what the leader knows of the accidents of a bucket. It reads each removal once.
+// watched accumulates the accidents of a bucket, so that the leader reads each removal only once.
 type watched struct {
 	ompb.AccidentList
 	objects, bytes uint64 // of the history when the list was last complete
@@ -27,7 +27,7 @@ type accidentID struct {
 	index uint64
 }
 
-// verdict says whether an accident is a mass change. Once it is one, that does not depend on the bucket any more.
+// verdict caches whether an accident is a mass change. A positive verdict stands even if the bucket grows later.
 type verdict struct {
 	mass    bool
 	objects uint64 // of the accident when it was last judged
@@ -74,8 +74,8 @@ func (s *Service) watch(a agenda) (more bool, err error) {
 	return more, err
 }
 
-// massChanges describes the mass changes of a bucket that ended after a time. It leaves out those that are routine, as
-// in a cache: their user has made one of about that size before.
+// massChanges describes the mass changes of a bucket that ended after the time since. It omits routine changes, such as
+// those of a cache. A change is routine if its user has made an earlier mass change of more than half its size.
 func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string) {
 	verdicts, largest := map[accidentID]*verdict{}, map[string]uint64{}
 	isMass := func(a *ompb.Accident) bool {
@@ -111,8 +111,8 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 	return found
 }
 
-// isMassChange reports whether an accident has changed a third of the keys of a bucket. Lifecycle rules have to delete
-// nine tenths.
+// isMassChange reports whether an accident has changed a third of the keys of a bucket. For lifecycle
+// rules, the threshold is nine tenths.
 func isMassChange(tx *table.Txn, b bucket, a *ompb.Accident) bool {
 	most := 3*a.Objects() - a.Deleted // keys that may be left
 	if a.User == ompb.LifecycleActor {

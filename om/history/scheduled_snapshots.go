@@ -11,9 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// schedule takes the snapshots of this hour and this day that a bucket lacks, and deletes the oldest ones.
-// They are deleted by their number and not by their age, so a clock that jumps costs one snapshot. It also
-// deletes the snapshots that have expired.
+// schedule takes the current hourly and daily snapshots if they are missing, and deletes the oldest ones.
+// Retention is by count rather than by age, so a clock jump costs only one snapshot. schedule also deletes
+// expired snapshots.
 func (s *Service) schedule(ctx context.Context, b bucket) error {
 	var all []*ompb.SnapshotInfo
 	if err := s.node.View(func(tx *table.Txn) error { all = state.Snapshots(tx, b.id); return tx.Err() }); err != nil {
@@ -28,7 +28,7 @@ func (s *Service) schedule(ctx context.Context, b bucket) error {
 		})))
 }
 
-// rotate makes sure that there is a snapshot of a kind for the period, and that there are at most keep.
+// rotate takes the snapshot of a kind for the period if it is missing, and deletes all but the newest keep.
 func (s *Service) rotate(ctx context.Context, b bucket, all []*ompb.SnapshotInfo, kind, period string, keep int) error {
 	if keep == 0 {
 		return nil

@@ -18,21 +18,23 @@ const (
 
 // Room is the free space of the cluster, in bytes.
 type Room struct {
-	// For objects on the datanodes, without replicas and parity. Capacity 0: unknown.
+	// Capacity and Free measure the space for objects on the datanodes, excluding replicas and parity.
+	// A Capacity of 0 means unknown.
 	Capacity, Free uint64
 	Least          uint64 // what full datanodes must get back before they take blocks again
 	Metadata       uint64 // on om's disk, beyond its reserve
 	MetadataFull   bool   // om refuses requests that make its state grow
 }
 
-// Short reports whether freed blocks should be deleted at once. That begins before the history has to shrink.
+// Short reports whether space is so low that freed blocks should be deleted promptly. This threshold
+// is reached before eviction begins.
 func (r Room) Short() bool { return r.Free < r.Capacity*15/100 }
 
-// excess returns how many past versions and how many of their bytes have to go. coming is the bytes that
-// were freed and are not in r.Free yet.
+// excess returns how many past versions and how many of their bytes must be evicted. coming is the bytes
+// that were freed and are not in r.Free yet.
 //
-// The history may take as much space as it leaves free. On datanodes, this counts only when less than a tenth
-// is free. With less than a hundredth, all of it is too much.
+// The history may use as much space as remains free. On the datanodes, this rule applies only if less than
+// 10% of the capacity is free. If at most 1% is free, the whole history counts as excess.
 func (r Room) excess(objects, bytes, coming uint64) (tooMany, tooLarge uint64) {
 	if fit := r.Metadata / rowBytes; objects > fit {
 		tooMany = objects - fit
@@ -47,7 +49,7 @@ func (r Room) excess(objects, bytes, coming uint64) (tooMany, tooLarge uint64) {
 	return tooMany, tooLarge
 }
 
-// shrink drops past versions if space is short or a budget is exceeded, and reports whether more may have to go.
+// shrink evicts past versions if space is short or a budget is exceeded, and reports whether more work may remain.
 func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	var objects, bytes uint64
 	for _, b := range a.buckets {
@@ -64,9 +66,10 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	return s.keepBudgets(ctx, a, bytes, room.Capacity)
 }
 
-// makeRoom drops what has no protection, first in the bucket that has the most of it. Then it drops what undos have
-// replaced, which after an attack is what fills the disks, and last young originals. The smallest histories would free
-// next to nothing. They stay, up to the negligible amount together.
+// makeRoom evicts past versions in three stages. First come unprotected versions, starting with the
+// bucket that has the most. Next come the versions that undos have replaced, which are what fills the
+// disks after an attack. Originals younger than a day come last. The smallest histories are spared, up
+// to a combined size of negligible, because evicting them would free almost nothing.
 func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible uint64) (more bool, err error) {
 	size := func(b bucket) uint64 { return d.measure(b.Objects, b.Bytes) }
 	buckets := slices.Clone(a.buckets)
@@ -95,8 +98,9 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible 
 	return more, err
 }
 
-// dropYoung drops originals that are younger than a day, the short-lived ones first. They may be a first import that
-// ransomware is overwriting. So on the datanodes, only as many go as writes need: until a twentieth is free.
+// dropYoung evicts originals that are younger than a day, starting with the short-lived ones. They
+// could be newly imported data that ransomware is overwriting. On the datanodes, eviction therefore
+// stops as soon as 5% of the capacity is free, which is enough for writes to continue.
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
 	if room := s.roomSoon(); !d.rows {
 		wanted := room.Capacity / 20
@@ -157,8 +161,8 @@ func (s *Service) noteFreed(now time.Time, bytes uint64) {
 	s.freed = append(s.freed, freed{now, bytes})
 }
 
-// coming returns the bytes that were freed too lately for the datanodes to have deleted them. Without them,
-// the whole history would be dropped before the first byte is free.
+// coming returns the bytes that were freed so recently that the datanodes may not have deleted them yet. If
+// these bytes were ignored, the whole history would be evicted before any space was reported as free.
 func (s *Service) coming(now time.Time) (bytes uint64) {
 	s.freed = slices.DeleteFunc(s.freed, func(f freed) bool { return now.Sub(f.at) > s.cfg.Settle })
 	for _, f := range s.freed {
@@ -167,11 +171,11 @@ func (s *Service) coming(now time.Time) (bytes uint64) {
 	return bytes
 }
 
-// considerable is how many bytes the history must free at once to make writers wait longer. Otherwise one client could
-// delay the errors of all others by deleting tiny objects.
+// considerable is how many bytes one eviction must free before writers wait for that space. Without this
+// minimum, one client could delay the out-of-space errors of all other clients by deleting tiny objects.
 const considerable = 1 << 20
 
-// GivingWay reports whether the history has freed space on full datanodes so lately that it may not be usable yet.
+// GivingWay reports whether an eviction has freed space so recently that the space may not be usable yet.
 func (s *Service) GivingWay() bool {
 	last := s.gaveWay.Load()
 	return last != nil && time.Since(*last) < s.cfg.Settle
@@ -180,8 +184,9 @@ func (s *Service) GivingWay() bool {
 // maxCountedBlocks limits the rows that roomSoon reads.
 const maxCountedBlocks = 100_000
 
-// roomSoon returns the room, and counts as free what clients have just freed without a past version. Otherwise a writer
-// that rewrites one key at full speed would displace the histories of other buckets with bytes that nobody keeps.
+// roomSoon returns the free space, including blocks that clients have just freed without leaving a
+// past version. Otherwise a client that rewrites one key at full speed would cause evictions in other
+// buckets, although its own garbage is about to be deleted.
 func (s *Service) roomSoon() Room {
 	room, since := s.room(), time.Now().Add(-s.cfg.Settle).UnixNano()
 	if room.Free >= room.Capacity/10 {
@@ -203,7 +208,7 @@ func (s *Service) roomSoon() Room {
 	return room
 }
 
-// shortage says when and why past versions were last dropped before the end of their window.
+// shortage records when past versions were last evicted for lack of space, and where space was short.
 type shortage struct {
 	at    time.Time
 	where string

@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// settled is the age from which an object counts for a slow mass change. A cache or a rotation of backups that keeps
-// its objects for so long replaces only a seventh of them in a day, and a mass change needs a third.
+// settled is the minimum age at which an object counts towards a slow mass change. A cache or backup rotation that
+// keeps its objects this long replaces only a seventh of them per day, whereas a mass change needs a third.
 const settled = 7 * 24 * time.Hour
 
 // slowChanges counts the settled objects of a bucket that each user has deleted or overwritten in each hour.
@@ -21,7 +21,7 @@ type userHour struct {
 	hour int64
 }
 
-// add counts the removal of a version if that was settled.
+// add counts the removal of a version, unless the version was younger than settled.
 func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 	if version == nil || r.TimeNs-version.WrittenNs < int64(settled) {
 		return

@@ -10,11 +10,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// momentsKept is how much longer than the longest window the moments stay. They expire in steps of half of it.
+// momentsKept is how long the rows of table.Moments, which map times to raft indexes, outlive the
+// longest undo window. They expire in steps of half this duration.
 const momentsKept = time.Hour
 
-// windowEnds decides for which past versions the undo window has ended. A window has ended only if it has by the
-// earliest possible time, and only while the clock is good.
+// windowEnds determines which past versions have left the undo window. It uses the earliest possible
+// current time, and lets nothing expire by age while the clock is unreliable.
 type windowEnds struct {
 	tx    *table.Txn
 	now   time.Time
@@ -35,7 +36,7 @@ func (e windowEnds) index(window time.Duration) uint64 {
 	return e.known[window]
 }
 
-// moments returns the time before which no window needs the moments, 0 if it is too early to drop some.
+// moments returns the time before which the rows of table.Moments can be dropped, or 0 if none are due yet.
 func (e windowEnds) moments(longest time.Duration) int64 {
 	if before := e.now.Add(-longest - momentsKept); e.good && state.HasMomentBefore(e.tx, before.UnixNano()) {
 		return before.Add(momentsKept / 2).UnixNano()
@@ -61,7 +62,8 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 // settingsPage is the number of changes of settings that one request drops.
 const settingsPage = 10_000
 
-// expireMoments drops a page of the changes of settings before a time or, with their last page, of the moments.
+// expireMoments drops a page of the setting changes that are older than before. Once it reaches their
+// last page, it also drops a page of the old rows of table.Moments.
 func (s *Service) expireMoments(ctx context.Context, before int64) error {
 	op := &ompb.ExpireMoments{BeforeNs: before}
 	err := s.node.View(func(tx *table.Txn) error {
