@@ -8,7 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// startBackup starts the backup of the whole store, and serves it during a restore. settings are the gateway's.
+// startBackup starts the service that backs up the whole store, and that serves the backup during a
+// restore. It takes the gateway's settings.
 func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
 	cfg := backup.FromConf(settings)
 	keys, err := backup.EncryptionKeys(settings)

@@ -12,8 +12,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// A disk that works is removed in two steps: its datanode is decommissioned, and when om has moved the data, the disk
-// leaves the labels. A lost disk leaves them at once. om forgets a datanode when no container needs it any more.
+// A working disk is removed in two steps: its datanode is decommissioned, and once om has moved the
+// data, the disk is removed from the labels. A lost disk is removed from the labels at once. om
+// forgets a datanode when no container needs it any more.
 
 // changeDisks answers ChangeDisks.
 func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error {
@@ -24,7 +25,7 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 		return ozerr.Ended(ctx, "waiting for another change of the disks")
 	}
 	defer s.membersMu.Unlock()
-	if err := s.welcomeBack(ctx); err != nil { // later, it would undo a removal
+	if err := s.welcomeBack(ctx); err != nil { // if this ran after a removal, it would undo the removal
 		return err
 	}
 	members, add := s.members(), filepath.Clean(op.Add)
@@ -82,7 +83,7 @@ func (s *diskStore) welcomeBack(ctx context.Context) error {
 	return nil
 }
 
-// addDisk adds a disk. If that has been removed before, or is being emptied, its datanode is put back into service.
+// addDisk adds a disk. If the disk was removed earlier or is being drained, its datanode is put back into service.
 func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error {
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
@@ -129,7 +130,7 @@ func (s *diskStore) removeDisk(ctx context.Context, old disks.Info) error {
 	return nil
 }
 
-// nodesOf returns those of the datanodes that are on a disk.
+// nodesOf returns the datanodes in nodes that are on the disk d.
 func nodesOf(d disks.Info, nodes []client.NodeInfo) []client.NodeInfo {
 	return slices.DeleteFunc(slices.Clone(nodes),
 		func(n client.NodeInfo) bool { return !slices.Contains(d.Nodes, n.ID) })
@@ -153,11 +154,11 @@ func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo) 
 	}
 }
 
-// retireNodes takes the datanodes of removed and replaced disks out of service, so that they do not count for the
-// scheme, and asks om to forget them.
+// retireNodes takes the datanodes of removed and replaced disks out of service, so that they do not affect
+// the choice of the erasure coding scheme, and asks om to forget them.
 func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
 	members := s.members()
-	if slices.ContainsFunc(members, func(d disks.Info) bool { return d.Nodes == nil }) { // any of them may be there
+	if slices.ContainsFunc(members, func(d disks.Info) bool { return d.Nodes == nil }) { // any node may be on it
 		return
 	}
 	for _, n := range nodes {

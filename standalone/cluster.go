@@ -20,9 +20,9 @@
 // With several data directories, each of them is a disk of package disks and holds a datanode. om is then a process of
 // its own. DESIGN.md describes this.
 //
-// The separate programs use the same directories, so data can be moved between the two. A
-// cluster can be started with more datanodes than before. Existing datanodes are always
-// started, because they have data.
+// The om and datanode programs use the same layout, so data can be moved between them and this package. A
+// cluster can be started with more datanodes than before. Existing datanodes are always started, because
+// they have data.
 package standalone
 
 import (
@@ -123,7 +123,7 @@ func (c *Cluster) background(f func(context.Context)) {
 	})
 }
 
-// announce lets the command line find the cluster. Without it, people have to name om and the admin key.
+// announce publishes om's address and the path of the admin key, so that local commands work without these options.
 func (c *Cluster) announce(adminKey []byte) {
 	if len(c.opts.Announce) == 0 {
 		return
@@ -149,7 +149,7 @@ func (c *Cluster) announce(adminKey []byte) {
 // startTimeout is how long the servers may take to find each other.
 const startTimeout = time.Minute
 
-// settings returns the user's settings, overridden by must and completed by may.
+// settings returns the user's settings. The values in must override them, and the values in may serve as defaults.
 func (c *Cluster) settings(must, may map[string]string) (*conf.Config, error) {
 	s := c.opts.Conf.Clone()
 	if key := c.AdminKeyFile(); key != "" && must["ozone.admin.key.file"] == "" {
@@ -179,10 +179,10 @@ func pages(address string) string {
 	return "http://" + address
 }
 
-// DataDir returns the data directory, or that of a disk which worked at the start.
+// DataDir returns the data directory. With several disks, it returns the folder of a disk that worked at startup.
 func (c *Cluster) DataDir() string { return c.opts.DataDir }
 
-// Folders returns the data directory, or those of all disks, also the lost ones.
+// Folders returns the data directory or, with several disks, the folders of Options.DataDirs, including lost ones.
 func (c *Cluster) Folders() []string {
 	if c.several() {
 		return c.opts.DataDirs

@@ -32,7 +32,7 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, rea
 	if c.opts.Ephemeral {
 		must["mini.datanode.om.backup.interval"] = "0s"
 	}
-	// Idle disks may sleep. A disk that is in use shows its failure at once, or is checked after an error.
+	// Check the disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
 	may["hdds.datanode.periodic.disk.check.interval.minutes"] = "1440"
 	settings, err := c.settings(must, may)
 	if err != nil {

@@ -17,8 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// status returns om's status with the disks and their problems, of which om knows nothing. It also answers while om
-// does not.
+// status returns om's status, extended by the disks and their problems. It works even while om is down.
 func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	st, nodes, down := &ompb.ClusterStatus{Safety: safety.Unknown()}, []client.NodeInfo(nil), s.om.trouble()
 	if down == nil {
@@ -35,7 +34,7 @@ func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Respon
 	for _, d := range now.Disks {
 		st.Disks = append(st.Disks, describeDisk(d, nodes))
 	}
-	// The cause comes first.
+	// List the problems of the disks first, because they are the likely cause of the others.
 	st.Problems = append(s.problems(now, st.Disks, refilling(now, nodes), down), st.Problems...)
 	slices.SortStableFunc(st.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
 	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
@@ -69,8 +68,8 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	return disk
 }
 
-// refilling returns the paths at which a disk was swapped or removed whose data om has not rebuilt yet. It does not
-// wait for om to notice that the old datanode is dead.
+// refilling returns the paths of the replaced or removed disks whose data om has not rebuilt yet. A path is
+// listed even before om notices that the old datanode is dead.
 func refilling(now disks.Status, nodes []client.NodeInfo) (paths []string) {
 	needed := map[string]bool{} // by the id of a disk: data of one of its predecessors
 	for _, f := range now.Former {

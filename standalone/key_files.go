@@ -45,8 +45,8 @@ func (c *Cluster) fromAnyFolder(read func(dir string) error) error {
 	return err
 }
 
-// checkSSEKey refuses to start if the store has had cluster keys for SSE-S3, and has none now. has reports whether the
-// store has a file.
+// checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. The function
+// has reports whether a file exists in the store.
 func (c *Cluster) checkSSEKey(has func(name string) bool) error {
 	if !has(disks.SSEKeyNeeded) || c.sseKeyConfigured() || has(disks.SSEKey) {
 		return nil
@@ -63,7 +63,7 @@ func (c *Cluster) checkSSEKey(has func(name string) bool) error {
 
 // noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
 func (c *Cluster) noteSSEKey() {
-	if !c.has(disks.SSEKeyNeeded) { // a disk that is full goes without it until the next start
+	if !c.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
 		_, _ = atomicfile.CreateFile(filepath.Join(c.DataDir(), disks.SSEKeyNeeded), nil)
 	}
 }

@@ -25,7 +25,8 @@ func (c *Cluster) metrics() prometheus.Gatherers {
 	})}
 }
 
-// remoteMetrics returns the metrics that another process serves. It has none while that process does not answer.
+// remoteMetrics returns the metrics that another process serves. The result is empty while that
+// process does not answer.
 func remoteMetrics(address func() string, token string) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second) // om may wait for a silent disk

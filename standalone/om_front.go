@@ -14,8 +14,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// startOM starts the om of a store on several disks, and the gateway's client. The command line talks to this process,
-// which answers for the disks, and whose port stays the same when om is replaced.
+// startOM starts the om of a store on several disks, and the gateway's client. Commands connect to this process rather
+// than to om, because this process handles the requests about disks and keeps its port when om is restarted.
 func (s *diskStore) startOM(ctx context.Context) error {
 	c := s.c
 	var key []byte

@@ -25,10 +25,10 @@ import (
 )
 
 // The om of a store on several disks reaches its journal through the server, over inherited sockets: one for new
-// entries, one for bases and reads, and one for the state of the disks, which must not wait behind the others. When the
-// server closes them, that om can change nothing any more, even if it hangs and cannot be killed.
+// entries, one for bases and reads, and one for the state of the disks, which must not wait behind the others. Once the
+// server closes the sockets, that om can no longer change anything, even if it hangs and cannot be killed.
 
-// exitRefused is the exit code of an om whose metadata must not be used, on whichever disk its tables are.
+// exitRefused is om's exit code if it refuses to use its metadata. Rebuilding the tables elsewhere would not help.
 const exitRefused = 3
 
 // A call is a method of raftnode.Journal with its arguments, a question about the disks, or the message
@@ -169,8 +169,8 @@ func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
 	return r.Damage, err
 }
 
-// RunOM is the process of Options.OM, and returns its exit code. It ends with its standard input and not on a signal,
-// because the server needs it until the last request is answered.
+// RunOM is the main function of the process that Options.OM starts, and returns its exit code. The process exits when
+// its standard input is closed, not on a signal, because the server needs om until the last request is answered.
 func RunOM(environ []string, out, errout io.Writer) int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -205,7 +205,7 @@ func openLinkedOM(cfg om.Config, log zerolog.Logger) (daemon.Service, error) {
 	journal := linkedJournal{newLink(logConn), newLink(baseConn)}
 	cfg.Raft.Journal, cfg.Raft.TrailingLogs, cfg.Placement.Mirror = journal, 1, true
 	cfg.DiskSet = newLink(disksConn).diskSet
-	// This om is always alone, so these timeouts only wake it up.
+	// This om has no peers, so short election timeouts would only cause needless wake-ups.
 	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,
 		ElectionTimeout: 8 * time.Second, LeaseTimeout: 5 * time.Second}
 	s, err := om.Open(cfg, log)

@@ -25,15 +25,17 @@ import (
 )
 
 const (
-	// diskStore.watch sends reads. If om answers none for shortSilence, its disk is checked. After silence, it is down.
+	// diskStore.watch regularly sends reads to om. If om answers none for shortSilence, its disk is
+	// checked. If it answers none for silence, om is considered down.
 	shortSilence = watchInterval + time.Second
 	silence      = 3 * watchInterval
-	// longestPause is the longest time before a failed om is started again. One that ran for longer was healthy.
+	// longestPause is the maximum delay before a failed om is restarted. If om ran for longer than
+	// this, the count of failures is reset.
 	longestPause = time.Minute
 )
 
-// omProcess keeps the om of a store on several disks running. om is a process of its own because badger maps its files
-// into memory: a read error ends the process, and a disk that hangs stops all its goroutines.
+// omProcess keeps the om of a store on several disks running. om is a process of its own because badger maps its
+// files into memory: a read error kills the process, and a disk that hangs stops all its goroutines.
 type omProcess struct {
 	c        *Cluster
 	set      *disks.Set
@@ -49,7 +51,7 @@ type omProcess struct {
 	place          tablesPlace
 }
 
-// startOMProcess returns when om is ready, or has failed both with its tables and with new ones.
+// startOMProcess starts om and waits until it is ready, or has failed with both its existing and rebuilt tables.
 func startOMProcess(ctx context.Context, c *Cluster, set *disks.Set, key []byte) (p *omProcess, err error) {
 	p = &omProcess{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
 	p.client, err = omclient.New([]string{"om"}, omclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: p.dial},
@@ -73,8 +75,8 @@ func startOMProcess(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 	return p, err
 }
 
-// keepRunning starts one om after the other until ctx ends. An om that has failed gets a second try with its tables, if
-// their disk works. After that they are built again, on another disk.
+// keepRunning restarts om whenever it exits, until ctx is done. After the first failure, om reuses its
+// tables if their disk works. After further failures, the tables are rebuilt, on another disk if possible.
 func (p *omProcess) keepRunning(ctx context.Context, started chan<- error) {
 	var place tablesPlace
 	var wasReady atomic.Bool
@@ -110,7 +112,7 @@ func (p *omProcess) keepRunning(ctx context.Context, started chan<- error) {
 	}
 }
 
-// run runs one om until it ends, its disk fails, or ctx ends. It calls report when om is ready.
+// run runs one om until it exits, its disk fails, or ctx is done. It calls report when om is ready.
 func (p *omProcess) run(ctx context.Context, place tablesPlace, report func()) error {
 	cmd, err := p.command(place)
 	if err != nil {
@@ -168,7 +170,8 @@ func (p *omProcess) command(place tablesPlace) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// connect gives a command its journal. After disconnect, that om gets no requests and cannot write.
+// connect creates the sockets through which the om that cmd starts reaches the journal. After
+// disconnect is called, that om receives no requests and cannot write.
 func (p *omProcess) connect(cmd *exec.Cmd, place tablesPlace, report func()) (disconnect func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
@@ -198,8 +201,8 @@ func (p *omProcess) connect(cmd *exec.Cmd, place tablesPlace, report func()) (di
 	return disconnect, nil
 }
 
-// switchTo sends all further requests to the om at an address. It closes the connections to the last one, which may
-// hang without closing them itself.
+// switchTo sends all further requests to the om at an address. It closes the connections to the previous
+// om, which may hang without closing them itself.
 func (p *omProcess) switchTo(address, pages string, place tablesPlace) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -240,7 +243,7 @@ func (p *omProcess) Submit(ctx context.Context, req *ompb.Request) (*ompb.Respon
 	return resp, err
 }
 
-// quiet returns for how long om has answered no read.
+// quiet returns the time since om last answered a read.
 func (p *omProcess) quiet() time.Duration {
 	return time.Since(p.began) - time.Duration(p.answered.Load())
 }
@@ -264,14 +267,14 @@ func (p *omProcess) pagesAddress() string {
 	return p.pages
 }
 
-// omOutput passes om's log on, and keeps the reason why om has ended: a panic, or else the last line.
+// omOutput forwards om's log, and remembers why om exited: the panic message, or else the last line.
 type omOutput struct {
 	log         zerolog.Logger
 	last, panic string
 	unfinished  string // Go's runtime writes its lines in pieces
 }
 
-// longestLine is the size in bytes from which omOutput does not wait for the end of a line.
+// longestLine is the size in bytes at which omOutput flushes an unfinished line.
 const longestLine = 1 << 20
 
 func (o *omOutput) Write(p []byte) (int, error) {

@@ -20,9 +20,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// tablesPlace is where an om has its tables. They are a cache of the journal, in a folder whose name the labels have.
-// New tables always get a new name, because an om that hangs keeps the lock of its folder, and a disk that returns may
-// bring old tables.
+// tablesPlace is the location of om's tables. The tables are a cache of the journal, and the labels record
+// the name of their folder. Rebuilt tables always get a new folder name, because a hung om still holds the
+// lock on the old folder, and because a returning disk may contain outdated tables.
 type tablesPlace struct {
 	disk *disks.Disk
 	dir  string
@@ -33,7 +33,8 @@ var (
 	errTablesFull = errors.New("the disk of its tables is full, so they move to another")
 )
 
-// choosePlace returns the place for the next om, after so many have failed in a row, the last one in last.
+// choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
+// far, and last is the location that the previous om used.
 func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
 	works := func(d *disks.Disk) bool { return d != nil && d.Trouble() == nil && p.checkDisk(ctx, d) == nil }
 	if failures == 1 && works(last.disk) {
@@ -83,9 +84,10 @@ func (p *omProcess) checkDisk(ctx context.Context, d *disks.Disk) error {
 	})
 }
 
-// watchDisk returns an error when the disk of the tables fails, hangs or should be left, and nil when ctx ends. It
-// judges the disk and never om, which may only be slow. While om is idle and has room, it leaves the disk alone. While
-// om makes changes, a check now and then shows that the disk is awake, so that it gets no time to wake up if it hangs.
+// watchDisk returns an error when the disk with the tables fails, hangs or is so full that the tables should
+// move. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow. While
+// om is idle and has room, the disk is not accessed, so it can spin down. While om makes changes, occasional
+// checks show that the disk is awake, so that a hang is detected without the extra time allowed for spinning up.
 func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 	inUse := p.set.InUse()
 	for range ticks.Every(ctx, watchInterval) {
@@ -106,9 +108,9 @@ func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 	return nil
 }
 
-// shouldMove reports whether om refuses new objects for lack of room, and another disk has room for twice its tables.
-// The disk that they leave then has less than that, so they do not move back. The user's folder for them is never left
-// for this reason, because its space is not known here.
+// shouldMove reports whether om refuses new objects for lack of space while another disk has room for twice the
+// size of the tables. After the move, the old disk has less room than that, so the tables do not move back. The
+// tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
 func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
 	spare := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
@@ -160,7 +162,7 @@ func removeUnlocked(dir string) {
 	}
 }
 
-// displaced reports whether the tables are elsewhere than the user has asked.
+// displaced reports whether the tables are outside the folder that the user chose with Options.TablesDir.
 func (p *omProcess) displaced() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

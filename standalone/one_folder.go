@@ -92,7 +92,7 @@ func (c *Cluster) checkMounted() error {
 	return nil
 }
 
-// checkAlone refuses to start one disk of several as a store of its own.
+// checkAlone returns an error if the folder belongs to a store on several disks.
 func (c *Cluster) checkAlone() error {
 	if !c.has(disks.ListFile) {
 		return nil

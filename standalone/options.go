@@ -19,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// maxDatanodes protects against typing errors.
+// maxDatanodes limits Options.Datanodes, to catch typing errors.
 const maxDatanodes = 20
 
 // Options describe a cluster.
@@ -28,16 +28,17 @@ type Options struct {
 	DataDir string
 	// DataDirs are 2 to 60 folders on different disks, in any order, which replace DataDir.
 	DataDirs []string
-	// TablesDir is a folder for om's tables, on a fast disk, for DataDirs. It may be lost. "" is one of DataDirs.
+	// TablesDir is an optional folder on a fast disk for om's tables, and requires DataDirs. Losing it
+	// loses no data. If it is "", the tables are kept in one of DataDirs.
 	TablesDir string
-	// OM returns the command of a process that calls RunOM with its environment, for DataDirs.
+	// OM returns a command whose process calls RunOM with its environment. It is required with DataDirs.
 	OM func() *exec.Cmd
 	// Ephemeral stores the data in a new directory, which Close removes. It is in DataDir, or
 	// else in the system's directory for temporary files.
 	Ephemeral bool
 	// Datanodes is the number of datanodes, 1 to 20; 0 is 1.
 	Datanodes int
-	// Replication of new buckets, 1 or 3; 0 is 3 with three or more datanodes, else 1.
+	// Replication of new buckets, 1 or 3. The default is 3 with DataDirs or at least three datanodes, and otherwise 1.
 	Replication int
 	// S3Port and OMPort are the ports of S3 and of om; 0 picks a free one.
 	S3Port, OMPort int

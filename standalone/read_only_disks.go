@@ -11,10 +11,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// A read-only disk is lost for the labels and the journal, but its datanode runs. That datanode reports its disk as
-// failed, so om gives it no new blocks and rebuilds its data elsewhere, for which it is one of the sources.
+// A read-only disk counts as lost for the labels and the journal, but its datanode keeps running. The
+// datanode reports the disk as failed, so om gives it no new blocks and rebuilds its data elsewhere.
+// The datanode serves as one of the sources for that rebuild.
 
-// serveReads returns when ctx ends, or as soon as the failed disk of a datanode is anything but read-only.
+// serveReads lets the datanode of a failed disk serve reads while the disk is merely read-only. It
+// returns when that is no longer so, or when ctx is done.
 func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
 	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, false) {
 		return
@@ -30,8 +32,8 @@ func onlyReads(n client.NodeInfo) bool {
 	return len(n.Disks) > 0 && !slices.ContainsFunc(n.Disks, func(d client.DiskInfo) bool { return !d.Failed })
 }
 
-// tendReadOnly starts the datanodes that om needs of disks that were read-only when they were examined. It stops those
-// of lost disks that om no longer needs, so that the disks can be unmounted.
+// tendReadOnly starts the datanode of each disk that was found to be read-only, if om still needs its data.
+// It stops the datanodes of lost disks once om no longer needs them, so that the disks can be unmounted.
 func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
 	needed := func(id string) bool {
 		return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
@@ -43,7 +45,7 @@ func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
 			r.stop()
 		}
 	}
-	var offered []*disks.Disk // each is tried once; a disk that is examined again is another one
+	var offered []*disks.Disk // each Disk is tried once; examining a folder again creates a new Disk
 	for d, node := range s.set.FoundReadOnly() {
 		_, runs := s.c.nodes.byID.Load(node)
 		switch {

@@ -21,9 +21,9 @@ import (
 const (
 	// watchInterval is how often the servers of a store on several disks are compared with its disks.
 	watchInterval = 2 * time.Second
-	// slowStart is how long a start waits for further datanodes after the first. They are used when they are ready.
+	// slowStart is how long startup waits for the other datanodes once the first is ready. Slower ones join later.
 	slowStart = 30 * time.Second
-	// slowStop is how long a server may take to stop. One on a disk that hangs never does.
+	// slowStop is how long to wait for a server to stop. A server whose disk hangs never stops.
 	slowStop = 8 * time.Second
 )
 
@@ -40,7 +40,8 @@ type diskStore struct {
 	offered   []*disks.Disk           // the read-only disks that tendReadOnly has seen
 }
 
-// diskServers are the datanodes of one disk. There is one, unless the folder once was a store with several.
+// diskServers are the datanodes of one disk. A disk has one datanode, unless its folder used to be a
+// single-folder store with several datanodes.
 type diskServers struct {
 	disk            *disks.Disk
 	readOnly        bool // the disk was read-only before they started
@@ -151,7 +152,8 @@ func (s *diskStore) watch(ctx context.Context) {
 		s.startDatanodes()
 		round, cancel := context.WithTimeout(ctx, 2*watchInterval)
 		if status.Damaged && status.Stuck == nil {
-			// Only the response to an entry can ask om for a base. This one changes nothing; the next round repeats it.
+			// The journal can request a new base only in its response to an entry, so submit an empty
+			// change. If that fails, the next round tries again.
 			empty := &ompb.Request_ReleaseBlocks{ReleaseBlocks: &ompb.ReleaseBlocks{}}
 			_, _ = s.om.Submit(round, &ompb.Request{Op: empty})
 		}
@@ -167,8 +169,8 @@ func (s *diskStore) watch(ctx context.Context) {
 	}
 }
 
-// startDatanodes stops the datanodes of disks that are gone, and starts those of disks that have come. At each path,
-// the old one must have stopped first.
+// startDatanodes stops the datanodes of disks that are gone, and starts the datanodes of new disks. A
+// datanode starts only after its predecessor at the same path has stopped.
 func (s *diskStore) startDatanodes() {
 	for path, r := range s.running {
 		if r.disk.Ended() != nil {
@@ -200,8 +202,8 @@ func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
 	go s.runDatanodes(ctx, working, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
 }
 
-// runDatanodes runs the datanodes of a disk until working ends, or on a read-only disk until ctx ends. If one fails, so
-// does the disk.
+// runDatanodes runs the datanodes of a disk until the context working is done or, if the disk is read-only,
+// until ctx is done. If a datanode fails, the disk is marked as failed.
 func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, name string) {
 	defer close(r.closed)
 	var running sync.WaitGroup
@@ -247,7 +249,7 @@ func forgetOldPath(dir string) {
 
 // stopDatanodes stops all datanodes, and waits for those whose disks answer.
 func (s *diskStore) stopDatanodes() error {
-	s.membersMu.Lock() // for good: no change of the disks may start another datanode
+	s.membersMu.Lock() // never unlocked, because no change of the disks may start another datanode
 	for _, r := range s.running {
 		r.stop()
 	}
