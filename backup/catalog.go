@@ -20,7 +20,8 @@ const (
 	runPieces = 256
 )
 
-// piece is a part of a block. In a pack, it begins with the checksums of all units of its block if that has several.
+// piece is a part of a block. If the block has several checksum units, each of its pieces is stored
+// with the checksums of the whole block in front.
 type piece struct {
 	container, local uint64
 	blockLength      uint64
@@ -59,7 +60,7 @@ type run struct {
 	pack *backuppb.Pack
 }
 
-// located is a piece and where it is.
+// located is a piece with its position in a pack.
 type located struct {
 	piece
 	run    int // among those of the container
@@ -67,7 +68,7 @@ type located struct {
 	offset uint64
 }
 
-// Catalog finds the pieces of blocks in packs. It needs about six bytes for each.
+// Catalog finds the pieces of blocks in packs. It needs about six bytes of memory per piece.
 type Catalog struct {
 	packs []*backuppb.Pack
 	runs  map[uint64][]run // by container, in the order of their first blocks
@@ -93,7 +94,7 @@ func (c *Catalog) add(packs ...*backuppb.Pack) {
 	c.packs = append(c.packs, packs...)
 }
 
-// without returns a catalog of the other packs.
+// without returns a new catalog that omits the packs for which drop returns true.
 func (c *Catalog) without(drop func(*backuppb.Pack) bool) *Catalog {
 	return NewCatalog(slices.DeleteFunc(slices.Clone(c.packs), drop))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 )
 
-// Wish says which point a user wants. The zero value stands for the newest one.
+// Wish says which restore point a user wants. The zero value stands for the newest one.
 type Wish struct {
 	Name string    // see Point.ShortName
 	At   time.Time // the last point up to this time
@@ -29,8 +29,8 @@ func (e *AmbiguousError) Error() string { return e.Reason }
 // ErrNoSuchPoint says that no point fits a Wish.
 var ErrNoSuchPoint = errors.New("the backup has no such point")
 
-// Choose returns the point that a user wants, and what the user should know about the choice. Unless the point was
-// named, an earlier one takes the place of a damaged one.
+// Choose returns the restore point that matches a wish, and warnings about the choice. If that point is
+// damaged, Choose falls back to an earlier one, unless the wish names the point.
 func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
 	if wish.Name != "" {
 		i := slices.IndexFunc(all, func(p Point) bool { return p.ShortName() == wish.Name })
@@ -74,8 +74,9 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 	return point, warnings, nil
 }
 
-// lastAfterRestore returns the last point that an older lineage has added between the restore of the chosen point's
-// store and that point. An original that was idle during "resume" can do so before its copy has made a first point.
+// lastAfterRestore returns the last point that an older lineage added after the chosen point's store
+// was restored, but not after the chosen point. This can happen if the original store was idle during
+// "ozone backup resume", and wrote again before the restored store made its first point.
 func lastAfterRestore(points []Point, chosen Point) (_ Point, found bool) {
 	for _, p := range slices.Backward(points) {
 		if p.chain.recovery < chosen.chain.recovery && p.Time.After(chosen.Recovery()) && !p.Time.After(chosen.Time) {
@@ -85,8 +86,8 @@ func lastAfterRestore(points []Point, chosen Point) (_ Point, found bool) {
 	return Point{}, false
 }
 
-// chooseByTime returns the last point up to a limit, which may be zero. A lineage replaces the older ones, unless they
-// have added points since it began.
+// chooseByTime returns the last point at or before limit. A zero limit means no limit. A lineage supersedes
+// older lineages, unless they added points after it began.
 func chooseByTime(points []Point, limit time.Time) (_ Point, warnings []error, _ error) {
 	if slices.ContainsFunc(points, Point.InFuture) {
 		warnings = append(warnings, errors.New("some points have a date in the future, so a clock is or was wrong"))
@@ -110,7 +111,7 @@ func chooseByTime(points []Point, limit time.Time) (_ Point, warnings []error, _
 	case sameLineage(candidates[0], candidates[1]):
 		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several points fit that time", candidates}
 	case len(candidates) == 2 && !limit.IsZero() && wroteAlone(youngest, points):
-		// The restored store was only an interlude, so each moment belongs to one lineage.
+		// The original store wrote nothing while the restored store was writing, so the time identifies one lineage.
 		return candidates[1], append(warnings, fmt.Errorf("this point is of the original store. A restored copy had "+
 			"written to the backup before, up to point %s", candidates[0].ShortName())), nil
 	}

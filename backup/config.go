@@ -20,7 +20,8 @@ type Config struct {
 	Password string        `conf:"mini.backup.password"`
 	Interval time.Duration `conf:"mini.backup.interval"`
 	Keep     time.Duration `conf:"mini.backup.keep"`
-	// KeepIsDefault lets a longer value that the backup was last written with take the place of Keep.
+	// KeepIsDefault means that the user has not set Keep. If the backup was last written with a longer
+	// retention, that retention then applies.
 	KeepIsDefault bool
 	// Address is where the blocks of the backup are served during a restore.
 	Address string `conf:"mini.backup.address"`

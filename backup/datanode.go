@@ -60,7 +60,7 @@ func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog) *datano
 	return &datanode{ctx: ctx, at: at, catalog: catalog, cache: cache}
 }
 
-// wait returns when the context of the datanode has ended, and all downloads with it.
+// wait blocks until the datanode's context is done and all downloads have finished.
 func (d *datanode) wait() {
 	<-d.ctx.Done()
 	d.mu.Lock()
@@ -68,7 +68,8 @@ func (d *datanode) wait() {
 	d.downloads.Wait()
 }
 
-// read answers a dnpb.ReadRequest. Only damage is ozerr.BlockNotFound, because om then gives the block up.
+// read answers a dnpb.ReadRequest. It returns ozerr.BlockNotFound only for missing or damaged data,
+// because that error makes om treat the block as lost.
 func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	id, from := req.GetBlock(), req.Offset/unit*unit
 	at, found := d.catalog.find(id.GetContainer(), id.GetLocal(), from/pieceSize)
@@ -125,8 +126,8 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 	return to, nil
 }
 
-// isScanned reports whether the bytes of the container before a small block have just been read. A single GET of a
-// small object should not fetch many megabytes.
+// isScanned reports whether the container is being read sequentially, that is, whether the preceding segment was
+// read recently. Small blocks trigger read-ahead only then, so that one small GET does not fetch many megabytes.
 func (d *datanode) isScanned(at located, offset uint64) bool {
 	runs := d.catalog.runs[at.container]
 	id := segmentID{at.pack, int64(offset/place.Segment) - 1}
@@ -156,7 +157,8 @@ func (d *datanode) readAhead(at located, offset uint64) {
 	}
 }
 
-// segment returns a segment from the cache, or begins to fetch it. A download goes on if its reader gives up.
+// segment returns a segment from the cache, or begins to fetch it. The download continues even if its
+// reader is cancelled.
 func (d *datanode) segment(id segmentID) *segment {
 	d.mu.Lock()
 	defer d.mu.Unlock()

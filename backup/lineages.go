@@ -23,7 +23,7 @@ const inquiryTimeout = time.Minute
 
 func sameLineage(a, b Point) bool { return a.chain.recovery == b.chain.recovery }
 
-// lineages splits points that are in order. The youngest lineage is the last.
+// lineages groups sorted restore points by lineage, oldest lineage first.
 func lineages(points []Point) (all [][]Point) {
 	first := 0
 	for i, p := range points {
@@ -86,7 +86,7 @@ func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 	return errors.New("no gateway has read the backup, so it is unknown whether the original still writes")
 }
 
-// answerInquiries answers CheckOriginalStopped for as long as the store is a trial.
+// answerInquiries answers CheckOriginalStopped until the restored store is resumed.
 func (s *Service) answerInquiries(ctx context.Context) {
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
@@ -103,8 +103,8 @@ func (s *Service) answerInquiries(ctx context.Context) {
 	}
 }
 
-// lookForOriginal fails unless the backup shows that the original has stopped writing. The store may have been restored
-// from a copy of the backup, so the place to which it is going to write counts too.
+// lookForOriginal fails unless the backup shows that the original has stopped writing. The store may have
+// been restored from a copy of the backup, so the repository to which it will write is checked too.
 func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo) error {
 	source, err := s.openSource(ctx, restored)
 	if err != nil {
@@ -126,7 +126,8 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 	return checkNoPointFollows(ctx, source, last, time.Since(s.began))
 }
 
-// unchangedLastPoints returns the last point of each lineage in a place. It fails if the restore has not seen one.
+// unchangedLastPoints returns the last point of each lineage in a repository. It fails if any of these
+// points was not a last point at the time of the restore.
 func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.RestoreInfo) ([]Point, error) {
 	points, err := Points(ctx, at)
 	if err != nil {

@@ -1,5 +1,6 @@
-// A block that the store has lost must not keep all other changes out of the backup. Its object may be locked for
-// years. So after some time, points are made without it. They say so, and never count as complete.
+// A block that the store has lost must not stop the backup of all other changes, and its object may be
+// impossible to delete for years because of a lock. After some time, restore points are therefore made
+// without the block. Such points record the loss, and never count as complete.
 
 package backup
 
@@ -14,17 +15,17 @@ import (
 )
 
 const (
-	// maxLost is how many pieces a point may lack. More mean that datanodes are down.
+	// maxLost is how many pieces a restore point may lack. A larger number suggests that datanodes are down.
 	maxLost = 10_000
-	// lostTried is how many of them each round tries again.
+	// lostTried is how many lost pieces each round tries to read again.
 	lostTried = 4
 )
 
 // ErrIncomplete is wrapped by the error of a round whose point lacks blocks that the store cannot read.
 var ErrIncomplete = errors.New("the newest point has everything except")
 
-// allInUse reports whether om confirms that each of the pieces belongs to an object. Otherwise one has only been
-// deleted, and the next round does not need it.
+// allInUse reports whether om confirms that every piece still belongs to an object. A piece that does not
+// was deleted rather than lost, and the next round will not need it.
 func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
 	return !slices.ContainsFunc(pieces, func(p wanted) bool {
 		used, err := w.store.Client.BlockInUse(ctx, p.container, p.local)
@@ -32,8 +33,8 @@ func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
 	})
 }
 
-// retryLost makes the next point a base if a lost piece has come back or is not needed any more. Only a base lists old
-// blocks.
+// retryLost makes the next point a base if a lost piece is readable again or is not needed any more. Only a
+// base lists old blocks.
 func (w *Writer) retryLost(ctx context.Context) {
 	for range min(len(w.lost), lostTried) {
 		p := w.lost[rand.IntN(len(w.lost))]

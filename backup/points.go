@@ -1,5 +1,6 @@
-// Package backup keeps a backup of a whole store in a folder or an S3 bucket, and serves its blocks while a store is
-// restored from it. DESIGN.md describes the files, and why they can be pruned.
+// Package backup keeps a backup of a whole store in a folder or an S3 bucket, and serves its blocks
+// while a store is restored from it. In this package, a point is a restore point, and a place is a
+// backup repository. DESIGN.md describes the files, and why they can be pruned.
 package backup
 
 import (
@@ -44,7 +45,7 @@ func (s stamp) time() time.Time {
 	return t
 }
 
-// stampIn returns the start of the chain for which a pack or a file of progress was written.
+// stampIn returns the start of the chain for which a pack or a progress file was written.
 func stampIn(name string) stamp {
 	_, rest, _ := strings.Cut(name, "/")
 	s, _, _ := strings.Cut(rest, "/")
@@ -60,7 +61,7 @@ type chain struct {
 
 const noParent = "first"
 
-// Point is a moment of the store, as far as the name of its file tells.
+// Point is a restore point: the state of the store at one time. It holds only what a listing of the files reveals.
 type Point struct {
 	Time   time.Time // by the clock of the writer, which may have been wrong
 	serial uint64    // orders the points of a lineage; see Writer.next
@@ -81,10 +82,10 @@ func (p Point) ShortName() string {
 	return fmt.Sprintf("%d-%x", p.serial, sum[:4])
 }
 
-// InFuture reports whether the point has a date that has not come yet.
+// InFuture reports whether the point's time is more than clockSkew in the future.
 func (p Point) InFuture() bool { return time.Until(p.Time) > clockSkew }
 
-// comparePoints orders points by their lineages and serial numbers, whatever the clocks have said.
+// comparePoints orders points by their lineages and serial numbers, regardless of their times.
 func comparePoints(a, b Point) int {
 	return cmp.Or(cmp.Compare(a.chain.recovery, b.chain.recovery), cmp.Compare(a.serial, b.serial),
 		cmp.Compare(a.chain.start, b.chain.start), a.number-b.number)
@@ -110,8 +111,8 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 	return p, err == nil && p.Name() == name
 }
 
-// Points lists the points of a backup, the newest last. Those of a restored store follow all of its original. If some
-// may be hidden, it returns the others and place.ErrHidden.
+// Points lists the restore points of a backup, newest last. The points of a restored store come after all points of its
+// original. If the listing may be incomplete, Points returns the visible points together with place.ErrHidden.
 func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 	files, err := at.List(ctx, pointsFolder)
 	for name, sizes := range files {
@@ -123,8 +124,9 @@ func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
 	return points, err
 }
 
-// Genuine returns the points without the files that only have the name of one, and why it has left those out. It reads
-// only those that could be somebody else's: a point is not if it alone has its number, and a later one follows it.
+// Genuine filters out files that are named like restore points but cannot be read or decrypted. junk
+// holds the error for each such file. To save requests, a point is accepted without being read if its
+// number is unique within its chain and the chain has a point with the next number.
 func Genuine(ctx context.Context, at *place.Place, points []Point) (_ []Point, junk map[Point]error, _ error) {
 	var mu sync.Mutex
 	points, junk = slices.Clone(points), map[Point]error{}
@@ -177,7 +179,7 @@ func (l *Loaded) Packs() (packs []*backuppb.Pack) {
 	return packs
 }
 
-// Metadata returns the files with om's metadata that are not points themselves.
+// Metadata returns the files that hold om's metadata, apart from the metadata stored in the point files.
 func (l *Loaded) Metadata() (files []*backuppb.Pack) {
 	for _, f := range l.Files {
 		files = append(files, f.Metadata...)
@@ -217,8 +219,8 @@ func chainEnds(points []Point) map[chain]Point {
 	return ends
 }
 
-// load reads the chain of a point up to that point. If a file is damaged, it returns the part before it, which may be
-// nil, and place.ErrDamaged.
+// load reads the chain of a point up to that point. If a file is damaged, load returns place.ErrDamaged
+// together with the chain up to the preceding point, or nil if there is none.
 func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loaded, error) {
 	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
 		return p.chain != last.chain || p.number > last.number

@@ -20,12 +20,12 @@ import (
 // tinyPacks is how many packs of less than a megabyte there must be before they are joined.
 const tinyPacks = 16
 
-// retire returns the packs that a base with these blocks leaves out: those without a needed piece, and those whose
-// pieces are better sent again from the store. That is so if a pack is tiny or a third dead, and at the latest when it
-// has had a dead piece for the time for which points are kept. So deleted data do not stay for ever. After a purge, it
-// is so for every pack with a dead piece.
+// retire returns the packs that a new base with these blocks stops using. A piece is dead if no listed
+// block needs it. A pack is retired if at least a third of it is dead, or if it is one of many tiny packs.
+// So that deleted data do not stay forever, a pack with any dead piece is also retired after the retention
+// period, or at once after a purge. The live pieces of retired packs are sent again from the store.
 //
-// After a failed round nothing is sent again, because the store may have lost a block that only the backup has.
+// After a failed round, packs with live pieces are kept, because they may hold a block that the store has lost.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	live, tiny, tinyPack := map[*backuppb.Pack]uint64{}, 0, w.packSize/24
 	for _, page := range pages {
@@ -64,7 +64,8 @@ func (w *Writer) lockUntil() time.Time {
 	return time.Now().Add(2 * w.keep)
 }
 
-// forgetForeignLocks forgets the locks of the packs if the bucket has only copies of them.
+// forgetForeignLocks forgets the recorded locks of the packs if the backup was copied from another
+// bucket, because the copies do not have those locks.
 func (w *Writer) forgetForeignLocks(ctx context.Context) error {
 	versions, err := w.at.KeyVersions(ctx)
 	if err != nil || slices.Contains(versions, w.keyVersion) {
@@ -104,9 +105,9 @@ func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 	return g.Wait()
 }
 
-// prune deletes the chains that have been replaced for longer than points are kept, and the packs that only they
-// needed. files are the packs, listed before the points. It returns the points that remain, and leaves in files
-// only those that it has deleted.
+// prune deletes the chains that were superseded longer ago than the retention period, and the packs that
+// only those chains needed. files is a listing of the packs, which must have been taken before points was
+// listed. prune returns the remaining points, and reduces files to the packs that it has deleted.
 //
 // Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
 // parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
@@ -156,9 +157,9 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 	return points, g.Wait()
 }
 
-// hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as after "ozone
-// backup run" beside a gateway's backup. Such a base is probably no junk. If it is, it delays pruning only until that
-// point has expired.
+// hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as
+// after "ozone backup run" beside a gateway's backup. Such a base is probably genuine. If it is not, it
+// delays pruning only until the related point has expired.
 func (w *Writer) hasRelative(ctx context.Context, base Point, points []Point) bool {
 	return slices.ContainsFunc(points, func(p Point) bool {
 		sibling := p.chain.parent == base.chain.parent && p.chain.parent != noParent
@@ -166,7 +167,7 @@ func (w *Writer) hasRelative(ctx context.Context, base Point, points []Point) bo
 	})
 }
 
-// oldestNeededBase returns the last base that is older than points are kept, or the zero Point.
+// oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
 func (w *Writer) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
 	points, _, err := Genuine(ctx, w.at, points)
 	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(w.knownSince), w.keep)) {
@@ -180,9 +181,9 @@ func (w *Writer) oldestNeededBase(ctx context.Context, points []Point) (Point, e
 // expired returns the points that are older than keep even if a clock has jumped. waited is how much time has
 // certainly passed since the last point.
 //
-// The age of a point is the sum of the gaps between the later ones. A running store leaves no gap of more than a third
-// of keep, and nothing tells a longer one from a jump. So the last long gap does not count. Each earlier one counts
-// as that third, so that a backup which is made only now and then is pruned too.
+// The age of a point is the sum of the gaps between it and all later points. A running store never leaves a gap of
+// more than keep/3, and a longer gap cannot be distinguished from a clock jump. The most recent long gap is
+// therefore ignored. Each earlier long gap counts as keep/3, so that infrequent backups are pruned too.
 func expired(points []Point, now time.Time, waited, keep time.Duration) []Point {
 	age, later := waited, now.Add(-waited)
 	var longGap time.Duration
@@ -200,12 +201,12 @@ func expired(points []Point, now time.Time, waited, keep time.Duration) []Point 
 	return nil
 }
 
-// pruneChains deletes the chains that end before a base. It begins with the newest point of each, so that what is left
-// of a chain can be restored.
+// pruneChains deletes the chains that end before a base. Each chain is deleted newest point first, so that
+// a partly deleted chain can still be restored.
 func (w *Writer) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
 	stays := map[chain]bool{w.last.chain: true}
 	for _, p := range points {
-		// The original of a restored store, or a clone, may have written later than its place in the order says.
+		// A point made by a clone, or by the original of a restored store, may be newer than its sort order suggests.
 		later := comparePoints(p, base) >= 0 || (p.Time.After(base.Time) && !p.InFuture())
 		stays[p.chain] = stays[p.chain] || later
 	}

@@ -28,19 +28,21 @@ import (
 const (
 	// packers is how many packs are in memory. One is filled while the others are sent.
 	packers = 3
-	// The pieces of a pack are read several at a time, and by one more reader for each readerPieces small ones.
+	// A pack is filled by fewestReaders goroutines, plus one for every readerPieces pieces, up to mostReaders.
 	fewestReaders, mostReaders, readerPieces = 3, 48, 64
 	// packPieces limits a pack of tiny blocks, so that it is filled in a short time.
 	packPieces = 32 << 10
-	// saveProgress is how much work is repeated at most after a crash, besides the packs that were under way.
+	// saveProgress is the interval between progress files, which limits the work that is repeated after a crash.
 	saveProgress = time.Minute
-	// maxKept is the largest round whose blocks om is asked to keep. A larger one may fail, and leaves a smaller one.
+	// maxKept limits the pieces whose blocks om is asked to protect from deletion during a round. A larger round
+	// fails if a block is deleted meanwhile, but keeps its packs, so the next round is smaller.
 	maxKept = 100_000
 	// maxUnavailable is after how many failed reads a reader leaves the rest of a container to the next round.
 	maxUnavailable = 8
 )
 
-// newName names a file for a point. With the number in it, one short listing finds all packs of a round.
+// newName returns a new file name for a restore point. The name contains the point's number, so that
+// one short listing finds all packs of a round.
 func newName(folder string, p Point) string {
 	return fmt.Sprintf("%s%s/%d-%s", folder, p.chain.start, p.number, strings.ToLower(rand.Text()))
 }
@@ -51,7 +53,7 @@ type wanted struct {
 	crc uint32 // of its block
 }
 
-// lacking returns the pieces of the blocks that no pack has, apart from retired ones.
+// lacking yields the pieces of the listed blocks that are in no pack, or only in retired packs.
 func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backuppb.Pack]bool) iter.Seq[wanted] {
 	return func(yield func(wanted) bool) {
 		for page := range pages {
@@ -70,7 +72,7 @@ func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backu
 	}
 }
 
-// drain returns the pages once, and frees the memory of each. So om's list shrinks while the catalog grows.
+// drain yields each page and then releases its memory, so that om's list shrinks while the catalog grows.
 func drain(pages []ombackup.BlockPage) iter.Seq[ombackup.BlockPage] {
 	return func(yield func(ombackup.BlockPage) bool) {
 		for i := 0; i < len(pages) && yield(pages[i]); i++ {
@@ -84,7 +86,8 @@ type sending struct {
 	*Writer
 	point Point
 
-	// Packers take turns to fill. Otherwise they fall into step, and the link is idle while all of them read.
+	// filling lets only one packer read at a time. Otherwise all packers would read at the same time,
+	// and leave the network idle meanwhile.
 	filling ticks.Mutex
 
 	mu         sync.Mutex
@@ -96,8 +99,8 @@ type sending struct {
 	readError  error    // the first one
 }
 
-// sendBlocks adds packs to the catalog until it has all blocks of the pages, but for lost ones if the round allows it.
-// The caller must not use the pages afterwards.
+// sendBlocks uploads packs until the catalog has all blocks in pages. If the round accepts lost blocks,
+// unreadable pieces are skipped and returned. The caller must not use pages afterwards.
 func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
 	s := &sending{Writer: w, point: p, savedAt: time.Now()}
@@ -129,7 +132,7 @@ func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombac
 		`next round succeeds; otherwise see "ozone admin status"`, s.unreadable, ErrUnreadable, s.readError)
 }
 
-// ErrUnreadable is wrapped by the error of a round that has sent all blocks but some.
+// ErrUnreadable is wrapped by the error of a round that could not read some blocks, but has sent the rest.
 var ErrUnreadable = errors.New("pieces of objects could not be read")
 
 // keepBlocks counts the bytes to send, and keeps om from deleting the blocks until stop is called.
@@ -148,7 +151,7 @@ func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept 
 	return ticks.Go(ctx, func(ctx context.Context) { w.store.Client.KeepBlocks(ctx, blocks, kept) })
 }
 
-// planPacks returns the pieces for one pack after the other.
+// planPacks groups pieces into packs of up to limit bytes.
 func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 	return func(yield func([]wanted) bool) {
 		var plan []wanted
@@ -227,7 +230,8 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	return pack
 }
 
-// read reads the pieces that nobody has taken into their places. It sets the place to nil if that fails.
+// read repeatedly claims the next piece of the plan, and reads it into its buffer in places. If a read
+// fails, the buffer is set to nil.
 func (s *sending) read(ctx context.Context, plan []wanted, places [][]byte, taken *atomic.Int64) {
 	var from *client.ContainerReader
 	var broken error // of the whole container
@@ -266,7 +270,7 @@ func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to [
 	return err
 }
 
-// stored notes a pack, and from time to time writes a file of progress with the packs since the last one.
+// stored records an uploaded pack, and periodically writes a progress file that lists the newly uploaded packs.
 func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 	s.mu.Lock()
 	if s.packs = append(s.packs, pack); time.Since(s.savedAt) < saveProgress {
@@ -279,8 +283,8 @@ func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 	return writePoint(ctx, s.at, name, file, time.Time{})
 }
 
-// loadProgress adds the packs of unfinished rounds to the catalog. Those from before the newest chain may be pruned
-// at any time, and are left out.
+// loadProgress adds the packs of unfinished rounds to the catalog. Packs from before the newest chain may
+// be pruned at any time, and are left out.
 func (w *Writer) loadProgress(ctx context.Context) error {
 	files, err := w.at.List(ctx, progressFolder)
 	if place.UnlessHidden(err) != nil {

@@ -22,7 +22,7 @@ const (
 	offerEvery = time.Second
 	// reopenAfter is the pause after the backup could not be opened.
 	reopenAfter = 3 * time.Second
-	// watchEvery is how often a gateway asks whether a store whose restore has ended lacks blocks.
+	// watchEvery is how often a gateway asks om, after a restore has finished, whether any blocks are missing.
 	watchEvery = 10 * time.Second
 )
 
@@ -43,7 +43,8 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open; "ozone admin status" says why`)
 }
 
-// await waits for done. When the time for a read is up, it tells the caller to ask again.
+// await waits until done is closed. If the read's time limit expires first, await returns
+// ozerr.InProgress, which tells the client to ask again.
 func await(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:
@@ -61,8 +62,8 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 	return ozerr.New(ozerr.NotSupported, "a backup is only read")
 }
 
-// serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them. That
-// may be so again after the restore has ended, until the point can be expected to be pruned.
+// serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them. om may
+// need them again after the restore has finished, so serveRestore keeps watching until the retention period has passed.
 func (s *Service) serveRestore(ctx context.Context) {
 	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
 	defer tried()
@@ -130,7 +131,8 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	return newDatanode(ctx, at, NewCatalog(point.Packs())), nil
 }
 
-// servePoint calls opened when reads need not wait any longer.
+// servePoint serves a restore point until om no longer needs it. It calls opened once the attempt to
+// open the point has finished, to release waiting reads.
 func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, opened func()) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -160,7 +162,7 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 	return nil
 }
 
-// offer tells om again and again where the backup is served, until om does not need it any more.
+// offer tells om periodically where the backup is served, until om does not need it any more.
 func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		offer := &ompb.GetBackupState{Address: address}

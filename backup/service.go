@@ -21,7 +21,7 @@ import (
 // lostAfter is for how long rounds must have failed before a block counts as lost.
 const lostAfter = 10 * time.Minute
 
-// lastRoundTimeout is how long a stop waits for the last point.
+// lastRoundTimeout is how long Shutdown waits for the final restore point.
 const lastRoundTimeout = 15 * time.Second
 
 // Service is the part of a gateway that makes the backup, and serves it during a restore.
@@ -56,7 +56,7 @@ type Service struct {
 	damage   string // what the last check has found, and the round after it has replaced
 }
 
-// Start starts what the settings ask for, which may be nothing.
+// Start starts the service. If cfg names no backup repository, the service does nothing.
 func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	if cfg.From != "" && cfg.Password == "" {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
@@ -82,8 +82,8 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	return s, nil
 }
 
-// Shutdown makes a last point if this gateway makes the backup, and closes the service. The caller has stopped serving
-// clients. A last point that fails or takes too long is logged.
+// Shutdown makes a final restore point if this gateway is running the backup, and closes the service. The caller
+// must have stopped serving clients. If the final point fails or times out, the error is only logged.
 func (s *Service) Shutdown() error {
 	defer time.AfterFunc(lastRoundTimeout, s.stop).Stop()
 	s.finish()
@@ -100,7 +100,7 @@ func (s *Service) Close() error {
 	return nil
 }
 
-// backUp makes a round in each interval until ctx ends, or until it has made the last one.
+// backUp runs one round per interval until ctx is done, or until it has run the final round for Shutdown.
 func (s *Service) backUp(ctx context.Context) error {
 	s.working.Lock()
 	defer s.working.Unlock()
@@ -132,7 +132,8 @@ func (s *Service) backUp(ctx context.Context) error {
 	return err
 }
 
-// step checks the backup if that is due, and makes a point. When regular ends, only the point is still made.
+// step checks the backup if a check is due, and makes a restore point. Once the context regular is
+// done, the check is skipped.
 func (s *Service) step(ctx, regular context.Context) error {
 	w, err := s.open(ctx)
 	if err != nil {
@@ -151,13 +152,13 @@ func (s *Service) step(ctx, regular context.Context) error {
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.checked = nil
-		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // disks may take turns
+		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
 			s.noteDamage()
 		}
 	}
 	if err != nil {
 		if !errors.Is(s.checked, place.ErrDamaged) {
-			s.checked = nil // it has had the same cause, and is repeated
+			s.checked = nil // the check failed for the same reason as the round, and will be repeated
 		}
 		if w.damaged {
 			s.note(func() { s.complete = time.Time{} })

@@ -34,9 +34,9 @@ type Checked struct {
 	Oldest     time.Time // of the points that remain
 }
 
-// CheckDue reports whether Check should run before the next round: once a day, and before a chain ends because of its
-// age. If points are kept for less than four days, a quarter of that time takes the place of the day. It is also
-// due while rounds fail, because the place may be full.
+// CheckDue reports whether Check should run before the next round. A check is due once a day, or four times
+// per retention period if that is more often, and before a chain is replaced because of its age. A check is
+// also due while rounds fail, because the repository may be full and need pruning.
 func (w *Writer) CheckDue() bool {
 	period := min(day, w.keep/4)
 	ends := time.Since(w.chainBegan()) >= period && w.verified.Before(w.last.Time) && !w.last.InFuture()
@@ -142,7 +142,8 @@ func (w *Writer) verifyMissing(ctx context.Context) error {
 // strayPoints is how many points a gateway may add after it has lost the lease.
 const strayPoints = 2
 
-// isShared looks for new points of others. Bases do not count, because "ozone backup run" makes them.
+// isShared reports whether another writer is adding restore points to the backup. Bases do not count,
+// because "ozone backup run" makes them.
 func (w *Writer) isShared(ctx context.Context, points []Point) bool {
 	limit := max(w.foreign, strayPoints)
 	for _, p := range points {
@@ -155,7 +156,8 @@ func (w *Writer) isShared(ctx context.Context, points []Point) bool {
 	return w.foreign > limit
 }
 
-// decrypts reports whether a point is known to be more than a name, which anybody with the bucket's key can add.
+// decrypts reports whether a point's file can be read and decrypted. Its name proves nothing, because
+// anybody with write access to the bucket can create such a file.
 func (w *Writer) decrypts(ctx context.Context, p Point) bool {
 	_, err := w.at.Read(ctx, p.Name(), p.size, 0)
 	return err == nil
@@ -208,7 +210,8 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		return v, err
 	}
 	points = slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
-		// A chain has one point with each number. Nothing else tells junk from damage.
+		// A chain has only one point with each number. An unreadable file is therefore junk if a
+		// genuine point has its number. Otherwise it must be treated as a damaged point.
 		hasItsNumber := func(g Point) bool { return g.chain == p.chain && g.number == p.number }
 		foreign := junk[p] != nil && slices.ContainsFunc(genuine, hasItsNumber)
 		if foreign {

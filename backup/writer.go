@@ -24,7 +24,7 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// shortestChain is how long a chain is continued although its changes outweigh its base.
+	// shortestChain is how long a chain is continued at least, even if its changes exceed half the size of its base.
 	shortestChain = 10 * time.Minute
 	// clockSkew is how far the clocks of two machines are expected to differ at most.
 	clockSkew = time.Minute
@@ -49,7 +49,7 @@ func Sources[OM ombackup.Source](oms []OM) (all []ombackup.Source) {
 	return all
 }
 
-// Writer adds points to a backup. Only Progress may be called while another method runs.
+// Writer adds restore points to a backup. Only Progress may be called while another method runs.
 type Writer struct {
 	store    Store
 	at       *place.Place
@@ -57,16 +57,16 @@ type Writer struct {
 	packSize uint64
 	interval time.Duration // until the next round; 0: none is planned
 
-	locks      bool        // the place has object lock
+	locks      bool        // the repository has object lock
 	stopped    bool        // see backuppb.Point
 	keyVersion string      // see backuppb.Point
 	locked     atomic.Bool // this Writer has written a point with locks
 
 	catalog  *Catalog // all packs that the next point may use
 	unsaved  int      // how many packs at the end of the catalog are in no point yet
-	progress []string // files that list those
+	progress []string // the progress files that list those packs
 	damaged  bool     // the newest point needs a file that is damaged or missing
-	failed   bool     // the last round
+	failed   bool     // the last round has failed
 	lost     []wanted // what the newest point lacks
 
 	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
@@ -89,7 +89,7 @@ type Writer struct {
 	sent, needed atomic.Uint64
 }
 
-// OpenForWriting is place.Open, with advice for a place that has no backup yet.
+// OpenForWriting is like place.Open, but adds advice to the error if the repository has no backup yet.
 func OpenForWriting(ctx context.Context, where place.Options, create bool) (*place.Place, error) {
 	at, err := place.Open(ctx, where, create)
 	if errors.Is(err, place.ErrNotThere) {
@@ -98,7 +98,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 	return at, err
 }
 
-// NewWriter reads what a backup already has.
+// NewWriter returns a Writer that reuses the packs that the backup already has.
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
 	w.catalog, w.chains, w.watched = NewCatalog(nil), map[chain]bool{}, time.Now()
@@ -110,7 +110,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		return nil, err
 	}
 	points, err := Points(ctx, at)
-	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports him
+	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
 		return nil, err
 	}
 	newest, err := w.checkOwner(ctx, points)
@@ -194,8 +194,8 @@ func (w *Writer) Last() Point { return w.last }
 // Progress returns how many bytes of blocks the current round has sent, and has to send in all.
 func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.needed.Load() }
 
-// Round makes a point with everything that the store had acknowledged before the call. If nothing has changed, it
-// makes no request to the place. After an error, the next round does not send the same blocks again. With
+// Round makes a restore point with everything that the store had acknowledged before the call. If nothing has changed,
+// it makes no request to an S3 repository. After an error, the next round does not send the same blocks again. With
 // acceptLost it also makes a point if the store cannot read some blocks, and then returns ErrIncomplete.
 //
 // Invariant: a point is written only after all other blocks that have a reference at its index are in its packs. om
@@ -235,9 +235,9 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 	return cmp.Or(err, w.incomplete())
 }
 
-// awaitState returns om's state. The points of a restored store build on packs in which the restore may have found
-// damage. So while that point is kept, none is made as long as om, after a start or an election, does not know yet
-// which blocks are missing.
+// awaitState returns om's backup state. A restored store reuses packs in which the restore may have found
+// damage. For one retention period after the restore, awaitState therefore waits until om knows which
+// blocks are missing, which takes a while after a start or an election.
 func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
 	for range 30 {
 		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
@@ -252,13 +252,13 @@ func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
 		"datanodes have said yet which blocks they have: start those that are down, or try again in a few minutes")
 }
 
-// round has what the steps of a round share.
+// round holds the state that the steps of a round share.
 type round struct {
 	*ompb.BackupState
 	acceptLost bool
 }
 
-// withChanges calls f with om's answer, unless nothing has changed.
+// withChanges fetches the list of blocks and the metadata from om, and passes them to f, unless nothing has changed.
 func (w *Writer) withChanges(ctx context.Context,
 	f func(ombackup.Header, []ombackup.BlockPage, io.Reader) error) error {
 	asked := time.Now()
@@ -296,7 +296,8 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.chainBegan())
 		retired = w.retire(blocks, h.Time, purged)
 	}
-	// A block that cannot be read may be in a retired pack. The round after a failure retires none that has one.
+	// An unreadable block may still be in a pack that this round retires. So accept losses only after
+	// a failed round, when no packs with live pieces are retired.
 	r.acceptLost = r.acceptLost && w.failed
 	lost, err := w.sendBlocks(ctx, r, point, blocks, retired)
 	if err != nil {
@@ -344,7 +345,7 @@ func (w *Writer) chainBegan() time.Time {
 	return w.began
 }
 
-// commit writes a point, and makes sure that the place has not lost anything that it needs meanwhile.
+// commit writes a restore point, and checks that the repository still has the previous point and the new packs.
 func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
 	if err := w.at.CheckSame(ctx); err != nil { // looks for the point before
 		return err
@@ -377,8 +378,8 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 	return h, stream, err
 }
 
-// next returns the point for om's answer. Serial numbers grow as the index of om's log does, so they also order the
-// points of two chains that are written side by side. They go on growing if the store has returned to an older state.
+// next returns the restore point for a header from om. Serial numbers advance with the index of om's log, so they also
+// order the points of two chains that are written concurrently. They keep growing even if the store is rolled back.
 func (w *Writer) next(h ombackup.Header) Point {
 	p := Point{Time: stampOf(h.Time).time(), serial: w.last.serial + 1, chain: w.last.chain, number: w.last.number + 1}
 	if h.Index >= w.index {
