@@ -17,8 +17,8 @@ import (
 // secretKeyName is the name of the file with the secret key, which encrypts S3 secrets, in the metadata directory.
 const secretKeyName = "secret.key"
 
-// newKeyFiles holds the paths of the key files that this process has created, and that may stand in for lost ones.
-// A path is "" otherwise.
+// newKeyFiles holds the paths of the key files that this process has generated, possibly because the real
+// keys were lost. A path is "" if its file already existed or its key has been verified.
 type newKeyFiles struct{ admin, secret string }
 
 // openKeyFiles reads or creates the admin key and the secret key of secure mode.
@@ -49,8 +49,8 @@ func (s *Server) secretKey() (key []byte, err error) {
 	return key, err
 }
 
-// readKeyFile returns the content of path, or of fallback in the metadata directory. If the file does not exist, it
-// creates it and returns its path.
+// readKeyFile returns the content of path, or of fallback in the metadata directory. If the file does not
+// exist, readKeyFile generates a key and returns the file's path in createdFile.
 func (s *Server) readKeyFile(path, fallback string) (key []byte, createdFile string, err error) {
 	path = cmp.Or(path, filepath.Join(s.cfg.Dir, fallback))
 	key, created, err := keyfile.LoadOrCreate(path)

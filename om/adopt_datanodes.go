@@ -93,7 +93,7 @@ func (s *Server) checkAdoptable(hb *dnpb.Heartbeat) error {
 	return nil
 }
 
-// supersede ends this om, because the datanode that has sent hb follows a later recovery.
+// supersede makes this om exit, because the datanode that sent hb follows a later recovery.
 func (s *Server) supersede(hb *dnpb.Heartbeat) error {
 	err := s.member.Superseded(describeNode(hb.Node), identityOf(hb))
 	s.superseded.Store(&err)

@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/tasks"
 )
 
-// never is the interval of a task that runs once in each term, or when it says so itself.
+// never is the interval of a task that runs only once per term, and whenever its Due function returns true.
 const never = time.Duration(math.MaxInt64 / 4)
 
 // backgroundTasks returns all background work of the leader, except the delivery of events.

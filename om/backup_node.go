@@ -1,5 +1,5 @@
-// While a store is restored from a backup of the whole store, the backup is a datanode that is being decommissioned.
-// A gateway serves its blocks (see backup/DESIGN.md), and om makes up its heartbeats.
+// While a store is restored from a backup of the whole store, the backup is a datanode that is being
+// decommissioned. A gateway serves its blocks (see backup/DESIGN.md), and om simulates its heartbeats.
 
 package om
 
@@ -95,7 +95,8 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	return out, err
 }
 
-// noteInquiry keeps a new question or the answer to the current one, and returns the current inquiry. q may be nil.
+// noteInquiry stores q if it is a new question or the answer to the current question, and returns the
+// current inquiry. q may be nil.
 func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry {
 	current := q.GetId() == b.inquiry.GetId()
 	if q != nil && q.Answered == current {
@@ -116,7 +117,7 @@ func (t *leaderState) afterRestore(out *ompb.BackupState, address string) (err e
 }
 
 // retryBackup looks for missing blocks in the backup again, because somebody may have put back a good copy of a damaged
-// file. The pause grows to an hour, and begins anew when a gateway returns.
+// file. The delay between attempts grows to an hour, and is reset when a gateway starts serving the backup again.
 func (t *leaderState) retryBackup(address string) error {
 	b := &t.backup
 	if time.Since(b.heard) > backupSilence {
@@ -140,8 +141,8 @@ func containersInBackup(tx *table.Txn) (reports []*dnpb.ContainerReport) {
 	return reports
 }
 
-// backupHeartbeat reports for the backup, and answers its orders. Nothing has to be deleted from a backup, and nothing
-// in it can be repaired.
+// backupHeartbeat simulates a heartbeat from the backup's datanode. It reports orders to delete blocks as
+// done, and all other orders as failed, because a backup is read-only.
 func (s *Server) backupHeartbeat(ctx context.Context, t *leaderState) error {
 	hb := &dnpb.Heartbeat{
 		Node:      &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: t.backup.address},

@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// withReplication returns req with the complete replication and scheme of a bucket, if it sets them. The
-// state machine knows neither the configuration nor which datanodes are usable.
+// withReplication fills in the defaults if req sets a bucket's replication and scheme. The state machine
+// cannot do this, because it knows neither the configuration nor which datanodes are usable.
 func (s *Server) withReplication(ctx context.Context, req *ompb.Request) (*ompb.Request, error) {
 	if req.GetCreateBucket() == nil && req.GetSetBucket().GetReplicationConfig() == nil {
 		return req, nil
@@ -48,8 +48,8 @@ func (s *Server) completeReplication(ctx context.Context, replication, scheme *s
 	return nil
 }
 
-// schemeChanged begins the conversion after a bucket got another scheme. Only closed containers are converted,
-// and an open one might stay open for days.
+// schemeChanged closes the larger open containers after a bucket's scheme has changed. Only closed
+// containers are converted, and an open one might stay open for days.
 func (s *Server) schemeChanged(ctx context.Context, t *leaderState) {
 	if err := t.blocks.CloseLarger(ctx, s.cfg.Repair.EncodeMinSize); err != nil {
 		s.log.Warn().Err(err).Msg("could not close the open containers; they are converted after they have closed")

@@ -26,7 +26,7 @@ const (
 	writeProbeTimeout = 3 * time.Second
 )
 
-// mayFail returns what may fail now, and what the oms have said of themselves.
+// mayFail returns how many disks, machines and racks may fail now, and the state that each om has reported.
 func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, []membership.Standing, error) {
 	began := time.Now()
 	for again := true; ; again = false {
@@ -34,7 +34,7 @@ func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, []m
 		if err != nil {
 			return nil, nil, err
 		}
-		// A container that has got its first block during the census is confirmed by a second one.
+		// A container that received its first block during the census is unconfirmed, so a second census may be needed.
 		result := census.MayFail()
 		if !again || result.UnconfirmedContainers == 0 || time.Since(began) > probeTimeout/3 {
 			return result, oms, nil
@@ -130,8 +130,8 @@ func (s *Server) probeOMs(ctx context.Context, t *leaderState,
 	}
 }
 
-// probeDatanode describes a datanode. It is good only if it reports now, because its last heartbeat may be from just
-// before it was stopped.
+// probeDatanode describes a datanode. The datanode counts as good only if it answers a probe now, because
+// its last heartbeat may be from just before it was stopped.
 func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.ProbeRequest) safety.Server {
 	st := s.view.Status(n.Id)
 	if n.Id == ompb.BackupNode {
@@ -200,7 +200,8 @@ func (s *Server) writeService(datanodes []safety.Server) safety.Service {
 	return service
 }
 
-// countOMs adds the oms. An entry of the log may be on no more than a majority, so the metadata needs a majority.
+// countOMs adds the oms to a census. A committed entry may be on only a bare majority of the oms, so a
+// majority must survive.
 func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, logged uint64) {
 	voters := 0
 	for _, m := range oms {

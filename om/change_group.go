@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// changeGroup carries out a change of the group of oms. The end of an upgrade cannot be taken back, so it is refused
-// while a running datanode or gateway has not been upgraded.
+// changeGroup carries out a change of the group of oms. Finalizing an upgrade is irreversible, so it is
+// refused while a running datanode or gateway has not been upgraded.
 func (s *Server) changeGroup(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Response, error) {
 	if op.Action == ompb.ChangeGroup_FINALIZE && s.member.Leads() {
 		for _, n := range s.view.Nodes() {

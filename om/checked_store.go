@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// inspectionTimeout bounds the reading of all record headers of a container, on a hard disk that has clients.
+	// inspectionTimeout is the time allowed for reading all record headers of a container from a busy hard disk.
 	inspectionTimeout = 15 * time.Minute
 	// scrubTimeout bounds the reading of all files of another om.
 	scrubTimeout = time.Hour

@@ -81,8 +81,8 @@ type Config struct {
 	// SSEKeyFile is the key file of a gateway in this process, which the check verifies with om's own. Optional.
 	SSEKeyFile string
 
-	// Fatal is called when the log cannot be written. It must end the process;
-	// nil logs the error and exits with status 1.
+	// Fatal is called when the log cannot be written. It must terminate the process; nil logs the error and
+	// exits with status 1.
 	Fatal func(error)
 
 	// Now is the clock for the age of heartbeats; nil is time.Now.

@@ -97,8 +97,8 @@ func isForeign(hb *dnpb.Heartbeat, own raftnode.Identity) bool {
 	return hb.ClusterId != "" && own.Cluster != "" && identityOf(hb) != own
 }
 
-// answerForeign answers a datanode that follows other metadata. It gets only the identity of this om, and the
-// permission to change to it if it is being adopted.
+// answerForeign answers a datanode that follows other metadata. The response contains only this om's
+// identity and, if the datanode is being adopted, the permission to switch to that identity.
 func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb.HeartbeatResponse, error) {
 	registered, err := s.isRegistered(hb.Node.Id)
 	if err != nil {

@@ -29,8 +29,8 @@ const (
 )
 
 // space tracks the free space of the disk with om's state. If it is below the reserve, om refuses requests
-// that make the state grow. The reserve is for the log, and for requests that make the state smaller.
-// If the disk is completely full, the process ends.
+// that make the state grow. The reserve is for the log, and for requests that make the state smaller. If
+// the disk is completely full, the process exits.
 type space struct {
 	min uint64 // the reserve; a twentieth of the disk if that is less
 
@@ -40,8 +40,8 @@ type space struct {
 	handed         time.Time // when leadership was last transferred because the disk was full
 }
 
-// look records the size and the free space of the disk. It reports whether the disk is low on space,
-// and whether this has changed. To end this state, there must be an eighth more than the reserve.
+// look records the size and the free space of the disk. It reports whether the disk is low on space, and whether
+// this has changed. Once low, the disk stays low until the free space exceeds the reserve by an eighth.
 func (d *space) look(capacity, free uint64) (changed, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,8 +67,8 @@ func (d *space) critical() bool {
 	return d.free < d.reserve()/2
 }
 
-// leavesRoomForUndo reports whether less than a quarter of the reserve is used up. A release of locks stops there,
-// because the second quarter is for bringing back objects.
+// leavesRoomForUndo reports whether less than a quarter of the reserve is used up. Releasing object locks
+// may use only the first quarter, because the second quarter is kept for restoring objects.
 func (d *space) leavesRoomForUndo() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -185,10 +185,10 @@ func (s *Server) lookAtSpace() {
 	}
 }
 
-// room returns an error if the change would make the state grow and there is no room. In a bucket with an undo window,
-// that includes deletions. To carry them out without their past versions would let anyone who can fill the disk destroy
-// objects for good. Every change takes space in the log at first, so in the second half of the reserve, only those
-// of administrators that free history remain.
+// room returns an error if a change would make the metadata grow and om's disk has no room. In a bucket
+// with an undo window, that includes deletions: deleting without keeping past versions would let anyone who
+// can fill the disk destroy objects permanently. Every change first takes space in the log. So once half of
+// the reserve is used up, only an administrator's requests to free history are accepted.
 func (s *Server) room(req *ompb.Request) error {
 	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
 	if rewrites { // a few pages of versions can use up a small reserve within a second
@@ -221,8 +221,8 @@ func (s *Server) room(req *ompb.Request) error {
 	return s.space.room(s.member.Voters() > 1)
 }
 
-// rescues reports whether a change saves objects after an attack, which may have filled the disk. The deletions of an
-// exact undo save nothing, and would copy the attacker's rows into the history.
+// rescues reports whether a change restores or protects objects after an attack, which may have filled the disk.
+// The deletions of an exact undo restore nothing, and would copy the attacker's rows into the history.
 func rescues(req *ompb.Request) bool {
 	if undo := req.GetRestoreKeys(); undo != nil {
 		return undo.ByAdministrator && !slices.ContainsFunc(undo.Keys, (*ompb.KeyToRestore).GetDelete)
@@ -233,7 +233,7 @@ func rescues(req *ompb.Request) bool {
 // forkRowBytes is the space that a key of a fork is expected to take, with room for badger's compactions.
 const forkRowBytes = 2048
 
-// roomForFork returns an error if the keys of a fork, which may be nil, would not fit. They are copied later.
+// roomForFork returns an error if om's disk has no room for the keys that a fork will copy. fork may be nil.
 func (s *Server) roomForFork(fork *ompb.ForkBucket) error {
 	if fork == nil {
 		return nil

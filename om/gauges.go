@@ -15,7 +15,7 @@ import (
 // gauges registers the metrics that are computed when Prometheus asks.
 type gauges struct{ *Server }
 
-// registerGauges registers all of them. The state must be open.
+// registerGauges registers all gauges. The state must be open.
 func (s *Server) registerGauges() {
 	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, leases.Collector(s.jobStatus),
 		safety.Collector(s.mayFailForMetrics))

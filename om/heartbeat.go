@@ -113,14 +113,14 @@ func (s *Server) accept(hb *dnpb.Heartbeat) {
 	s.member.Heard(hb)
 }
 
-// compareLogs returns an error if a datanode has followed a leader with changes that this one lacks. That happens
-// without any command if machines are put back to older snapshots, or cloned.
+// compareLogs returns an error if a datanode has followed a leader with changes that this one lacks. That
+// happens without any command if machines are rolled back to older snapshots, or cloned.
 //
-// If the datanode is registered here, this om is outdated and ends. Any other datanode may come from a clone of the
-// cluster, so it is only refused: the registered ones tell whether this om is outdated.
+// If the datanode is registered here, this om is outdated and exits. Any other datanode may come from a
+// clone of the cluster, so it is only refused: the registered ones tell whether this om is outdated.
 //
-// The changes may also be those of a later leader, of which this om has not heard yet. So it ends only if a majority
-// confirms, after the heartbeat has arrived, that it still leads in the term of t.
+// The changes may also be those of a later leader, of which this om has not heard yet. So this om exits
+// only if a majority confirms, after the heartbeat has arrived, that it still leads in the term of t.
 func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
 	stranger := !t.nodes.Has(hb.Node.Id) && !t.nodes.Empty()
 	switch {
@@ -156,8 +156,8 @@ func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	t.repair.ReportBadBlock(node, b.Block)
 }
 
-// admit refuses a second process of a datanode. Only the leader returns DuplicateNode, which ends that
-// process. Followers return Unavailable, because oms that started at different times may disagree on
+// admit refuses a second process of a datanode. Only the leader returns DuplicateNode, which makes that
+// process exit. Followers return Unavailable, because oms that started at different times may disagree on
 // which process was first.
 func (s *Server) admit(ctx context.Context, hb *dnpb.Heartbeat) error {
 	err := s.admitted.Admit(hb, rpc.ConnClosed(ctx))

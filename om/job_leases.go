@@ -42,7 +42,7 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 
 // backupNeeds returns nil if om has not recorded any, or the store is paused.
 func (s *Server) backupNeeds() *ompb.BackupNeeds {
-	needs, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.BackupNeeds { // fails only if om ends
+	needs, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.BackupNeeds { // fails only during shutdown
 		if state.Paused(tx) {
 			return nil
 		}
@@ -51,8 +51,8 @@ func (s *Server) backupNeeds() *ompb.BackupNeeds {
 	return needs
 }
 
-// jobStatus returns how far the jobs are; nothing if this om does not lead. The reports are only in memory, but a
-// backup that has stopped must be missed after a restart too.
+// jobStatus returns the progress of the jobs, or nil if this om does not lead. Job reports are kept only in memory. The
+// tables record whether a backup is expected, so that a stopped backup is still reported after a restart.
 func (s *Server) jobStatus() []*ompb.JobStatus {
 	t := s.currentTerm()
 	if t == nil {

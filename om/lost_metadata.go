@@ -10,15 +10,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// checkMetadata refuses a request of a client while the metadata here may not be that of the datanodes. To say that an
-// object does not exist would make programs that synchronise two stores delete it elsewhere. Followers refuse too,
-// because each of them can be the leader in the next moment.
+// checkMetadata refuses a client's request while this om's metadata may not match the datanodes. Wrongly
+// reporting that an object does not exist would make synchronisation tools delete the object from other
+// stores. Followers refuse too, because any of them can become the leader at any time.
 func (s *Server) checkMetadata(req *ompb.Request) error {
 	if req.GetGetStatus() != nil || req.GetAdoptDatanodes() != nil {
 		return nil
 	}
 	if !s.reported.Load() && req.GetListNodes() == nil && time.Since(s.opened) < s.cfg.DatanodeWait {
-		// Clients repeat every request after this error, because it has had no effect.
+		// Clients retry any request after NotLeader, because that error means that the request had no effect.
 		return ozerr.New(ozerr.NotLeader, "%s has just started, and waits for the first datanode", s.cfg.ID)
 	}
 	if err := s.checkFollowed(); err != nil && req.GetListNodes() == nil {
@@ -27,8 +27,8 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 	return s.checkAbandoned()
 }
 
-// checkAbandoned returns an error if the oms have probably lost their metadata and started anew: datanodes of another
-// cluster report, and this one has none, or fewer and no bucket.
+// checkAbandoned returns an error if the oms have probably lost their metadata and started anew: datanodes of
+// another cluster are reporting, while this cluster has either no datanodes, or fewer datanodes and no buckets.
 func (s *Server) checkAbandoned() error {
 	others := len(s.foreign.list()) - len(s.foreign.ofCluster(s.node.Identity().Cluster))
 	if others <= 0 {

@@ -152,8 +152,9 @@ func (s *Server) loadTerm(t *leaderState) error {
 	})
 }
 
-// skipIDs makes sure that no id is used again which is only known to servers that are not here, or to an om with a
-// newer history (raftnode.ErrDiverged). A group that starts again has a term above all ids of its earlier histories.
+// skipIDs raises the id counters to the raft term. This prevents the reuse of ids known only to absent
+// servers, or to an om with a newer history (raftnode.ErrDiverged). It works because a restarted group
+// has a term above all ids of its earlier histories.
 func (s *Server) skipIDs(ctx context.Context, term uint64) error {
 	next, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
 	if err != nil || next >= term || term < raftnode.FirstTimedTerm {

@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// pruneResults removes a batch of the responses that are kept for retries of clients, once a client has been idle
-// for Config.ResultsKept, and of the results of completed uploads. It reports whether there may be more.
+// pruneResults removes a batch of the responses that are stored for retries: those of clients that have been idle
+// for Config.ResultsKept, and those of uploads completed that long ago. It reports whether there may be more.
 func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (bool, error) {
 	began := node.TermStart()
 	if began.At.IsZero() {
@@ -26,11 +26,11 @@ func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (bool, e
 	return some, err
 }
 
-// idleSince returns the limit for pruneResults: a client whose last request has an earlier time stamp
-// has been idle for longer than kept. now is the time of this leader's clock, and elapsed is the true
-// time since its term began. The responses for retries must not be lost because a clock is a day ahead.
-// So time stamps of earlier leaders are compared with the latest of them, until this term is older
-// than kept. Later ones are compared with the clock at the beginning of the term.
+// idleSince returns the limit for pruneResults: a client whose last request has an earlier time stamp has
+// been idle for longer than kept. now is the time of this leader's clock, and elapsed is the true time
+// since its term began. The responses for retries must not be lost because a clock is a day ahead. So now
+// is capped at a reference time plus elapsed. The reference is the last time stamp of earlier leaders until
+// this term is older than kept, and after that this leader's clock at the beginning of the term.
 func idleSince(began raftnode.TermStart, now time.Time, elapsed, kept time.Duration) time.Time {
 	reference := began.Stamped
 	if elapsed >= kept {

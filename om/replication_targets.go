@@ -19,7 +19,8 @@ import (
 // replicationLate is how old the oldest unsent change may be before the status warns.
 const replicationLate = 15 * time.Minute
 
-// sealedAs is the name under which the secret of a target is sealed. No user can have it, so no other row opens it.
+// sealedAs returns the name to which a target's encrypted secret is bound. It is not a valid user
+// name, so the ciphertext cannot be decrypted as a user's secret.
 func sealedAs(a *ompb.TargetAddress) string { return a.Url + " " + a.AccessKey }
 
 // sealTarget returns a request in which the secret of a target is encrypted, in secure mode.
@@ -63,10 +64,10 @@ func jobOf(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus
 	return &ompb.JobStatus{Job: t.Job(), Report: &ompb.JobReport{}}
 }
 
-// withReplications replaces the reports of replications by what the tables say, which is also true while no gateway
-// works. Only the reason why nothing can be sent comes from the gateway.
+// withReplications replaces the gateways' reports on bucket replication with figures from the tables, which
+// are correct even while no gateway runs. Only the reason why nothing can be sent comes from the gateway.
 func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobStatus) {
-	resp, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.Response { // fails only if om ends
+	resp, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.Response { // fails only during shutdown
 		return state.Read(tx, ompb.New(&ompb.ListTargets{}))
 	})
 	for _, j := range reports {

@@ -13,9 +13,10 @@ import (
 // restoredStore describes metadata that come from a backup of the whole store. Such a store starts without datanodes
 // and fills empty ones, so it serves without an adoption.
 //
-// Invariant: it never adopts a datanode of its original, which would delete the blocks that were written after the
-// backup. Until an operator has resumed it, it serves no clients while such a datanode reports, because the original
-// may be alive. This relies on those datanodes reporting within Config.DatanodeWait after the start.
+// Invariant: a restored store never adopts a datanode of its original, which would delete the blocks
+// that were written after the backup. Until an operator has resumed the store, it serves no clients
+// while such a datanode reports, because the original may be alive. This relies on those datanodes
+// reporting within Config.DatanodeWait after the start.
 type restoredStore struct {
 	*ompb.RestoreInfo        // nil: the store was never restored as a whole
 	latest            uint64 // the recovery of this om, which may have been recovered again since

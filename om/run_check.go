@@ -22,9 +22,9 @@ import (
 const (
 	// checkAfterStart is how long a leader waits before a scheduled check, so that the datanodes have started too.
 	checkAfterStart = 10 * time.Minute
-	// reportWait is the time that an operator gets to fetch a report before om ends because of it.
+	// reportWait gives an operator time to fetch a report before om exits because of its findings.
 	reportWait = 2 * time.Second
-	// recordedFindings is how many findings the row keeps, and how many objects of each.
+	// recordedFindings limits the findings in the stored report, and the objects listed for each finding.
 	recordedFindings = 10
 )
 
@@ -109,8 +109,8 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	return report, nil
 }
 
-// isAccepted reports whether a scheduled check has found only the errors in spite of which an operator has resumed the
-// deletions.
+// isAccepted reports whether a scheduled check has found exactly the errors that an operator has already
+// accepted by resuming deletions.
 func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
 	errorsOf := func(r *ompb.CheckReport) (texts []string) {
 		for _, f := range shorten(r).Findings {
@@ -123,7 +123,8 @@ func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
 	return req.Id == "" && last != nil && !last.DeletionsStopped && slices.Equal(errorsOf(last), errorsOf(now))
 }
 
-// recordCheck logs a result. A store that takes no changes can still be checked.
+// recordCheck logs a result and stores it in the metadata. A failure to store it is only logged, so
+// that a read-only store can still be checked.
 func (s *Server) recordCheck(ctx context.Context, report *ompb.CheckReport) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -140,7 +141,7 @@ func (s *Server) recordCheck(ctx context.Context, report *ompb.CheckReport) {
 	}
 }
 
-// shorten returns what the row keeps of a report.
+// shorten returns the part of a report that is stored in the metadata.
 func shorten(r *ompb.CheckReport) *ompb.CheckReport {
 	short := &ompb.CheckReport{
 		StartedNs: r.StartedNs, FinishedNs: r.FinishedNs, ReadData: r.ReadData, Passed: r.Passed,
@@ -161,8 +162,8 @@ func shorten(r *ompb.CheckReport) *ompb.CheckReport {
 	return short
 }
 
-// replaceWrongRows ends om if its rows differ from their sum, so that they are built again from the journal or from the
-// other oms. An export does that.
+// replaceWrongRows makes om exit if the check found that its rows do not match their checksum, so that the tables are
+// rebuilt from the journal or from the other oms. It does so by running an export, which detects the same mismatch.
 func (s *Server) replaceWrongRows(ctx context.Context, report *ompb.CheckReport) error {
 	if !slices.ContainsFunc(report.GetFindings(), func(f *ompb.Finding) bool { return f.Kind == check.KindRowSum }) {
 		return nil

@@ -137,8 +137,8 @@ func (s *Server) backupHeader(tx *table.Txn) ombackup.Header {
 		Time: time.Now().UTC(), Recovery: state.Recovery(tx), Secure: s.cfg.Secure}
 }
 
-// backupRoom returns how many bytes backups may use. The reserve of the disk and a quarter more stay free.
-// A datanode leaves more, so a full store can still be backed up if its compressed metadata fit into the difference.
+// backupRoom returns how many bytes backups may use. Backups leave 1.25 times om's reserve free. A datanode leaves
+// more than that, so a full store can still be backed up if its compressed metadata fit into the difference.
 func (s *Server) backupRoom() (uint64, error) {
 	capacity, free, err := s.diskSpace()
 	if err != nil {

@@ -101,7 +101,8 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	return response, nil
 }
 
-// getStatus answers GetStatus. Any reader of a bucket can cause a question about its room, so that takes no census.
+// getStatus answers GetStatus. A request for only the free space skips the expensive census, because
+// any reader of a bucket can trigger such a request.
 func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
 	if req.RoomFor == nil {
 		return s.Status(ctx)

@@ -171,7 +171,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		return &ompb.Response{}, nil
 	case *ompb.Request_LeaseJob:
 		return s.leaseJob(ctx, t, op.LeaseJob)
-	case *ompb.Request_ChangeDisks: // package local answers it
+	case *ompb.Request_ChangeDisks: // package standalone answers it
 		return nil, ozerr.New(ozerr.NotSupported, "this store was not started with several folders; "+
 			"start it with all the folders that it should use, or in a cluster set hdds.datanode.dir")
 	case *ompb.Request_ListenEvents:

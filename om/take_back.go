@@ -24,7 +24,7 @@ func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	return &ompb.Response{Result: &ompb.Response_ReleasedLocks{ReleasedLocks: released}}, err
 }
 
-// chargeSettings returns an error if the user of a request floods the history of settings. An undo is free.
+// chargeSettings returns an error if the user of a request floods the history of settings. Undos are exempt.
 func (s *Server) chargeSettings(req *ompb.Request) error {
 	if req.UndoesSetting || (req.GetSetBucket() == nil && req.GetChangeTargets() == nil && req.GetSetQuota() == nil) {
 		return nil

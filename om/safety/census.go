@@ -98,7 +98,8 @@ func newIndex(c *Census) *index {
 	return x
 }
 
-// holders returns the servers of the copies that are at least in a condition. No copy is better than its server.
+// holders returns the servers whose copies are in the condition least or better. A copy's condition is
+// capped by that of its server.
 func (x *index) holders(g Group, least Condition) []int {
 	servers := make([]int, 0, len(g.Copies))
 	for _, c := range g.Copies {

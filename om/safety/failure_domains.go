@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// domains has a number for each server. Servers with the same number can fail together.
+// domains maps each server to the number of its failure domain. Servers with the same number can fail together.
 type domains []int
 
-// anywhere is the domain of a server that may be in any of the others.
+// anywhere marks a server whose failure domain is unknown, and which may therefore be in any domain.
 const anywhere = -1
 
 // newDomains puts servers into one domain if they have a key in common, directly or through other servers.
@@ -54,7 +54,8 @@ func fileSystemKeys(s Server, d Disk) []string {
 	return []string{fmt.Sprintf("%d on %s", d.Device, s.BootID)}
 }
 
-// nameMachines completes the servers that were not told their machine, if another server has named their host.
+// nameMachines sets the machine of each server that has none configured, if one of the server's names
+// is another server's machine name.
 func nameMachines(servers []Server) {
 	known := map[string]bool{}
 	for _, s := range servers {
@@ -97,8 +98,8 @@ func newRacks(servers []Server) domains {
 	return racks
 }
 
-// mayFail returns how many domains may fail, whichever they are, so that need of the holders remain. The worst case is
-// that the fullest domains fail first, and that the first one also has the holders that may be anywhere.
+// mayFail returns how many arbitrary domains may fail while at least need holders remain. In the worst case, the
+// domains with the most holders fail first, and the first of them also contains all holders whose domain is unknown.
 func (d domains) mayFail(holders []int, need int) (n uint32) {
 	spare := len(holders) - need
 	seen, sizes := make([]int, 0, 32), make([]int, 0, 32)

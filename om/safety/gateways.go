@@ -59,8 +59,8 @@ func (g *Gateways) OlderThan(level uint32) string {
 	return ""
 }
 
-// Await returns all gateways. Those are good that announce themselves during the call. listening is the time since
-// which announcements have been taken.
+// Await returns all known gateways. A gateway counts as good only if it announces itself during the call.
+// listening is the time at which this leader began to receive announcements.
 func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
 	ctx, cancel := context.WithTimeout(ctx, announcementWait)
 	defer cancel()
@@ -73,7 +73,8 @@ func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
 	}
 }
 
-// since returns the gateways, and whether one that was running shortly before a time has been silent since.
+// since returns the gateways. expected is true if a gateway that was running shortly before the time
+// asked has not announced itself since.
 func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -93,7 +94,7 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 	return servers, expected
 }
 
-// AddGateways adds gateways, of which one must go on running.
+// AddGateways adds gateways to the census. At least one of them must keep running.
 func (c *Census) AddGateways(gateways []Server) {
 	service := Service{Group{Need: 1}, "No other gateway is running, so S3 requests would fail."}
 	for _, s := range gateways {

@@ -34,7 +34,8 @@ func (c *Census) MayFail() *ompb.Safety {
 	return s
 }
 
-// tolerance returns what all groups survive with their copies in at least a condition, nil without groups.
+// tolerance returns how many failures every group survives, counting only copies in the condition
+// least or better. It returns nil if there are no groups.
 func (x *index) tolerance(groups []Group, least Condition) (t *ompb.Tolerance) {
 	for _, g := range groups {
 		holders := x.holders(g, least)
@@ -53,7 +54,7 @@ func lower(a, b *ompb.Tolerance) *ompb.Tolerance {
 		Racks: min(a.Racks, b.Racks)}
 }
 
-// silent returns the titles of the servers that may or may not work.
+// silent returns the titles of the servers that have not answered, but are not known to be down.
 func (x *index) silent() (titles []string) {
 	for _, s := range x.Servers {
 		if s.Condition == Unconfirmed {

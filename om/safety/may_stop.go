@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// MayStop answers whether the store would keep all data and go on working if the named servers, disks and machines
-// stopped together and never returned. It returns InvalidArgument for a name that stands for nothing.
+// MayStop answers whether the store would keep all data and go on working if the named servers, disks and
+// machines stopped together and never returned. It returns InvalidArgument for an unknown name.
 func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 	x := newIndex(c)
 	stopped, err := x.resolve(names)
@@ -37,7 +37,7 @@ func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 
 // objections returns what would be lost or would fail without some servers.
 func (x *index) objections(stopped []int) (reasons []string) {
-	// om cannot know what a datanode has that does not answer. It may be the last copy of what the others lack.
+	// om cannot know what an unresponsive datanode holds. It may hold the last copy of data that the others lack.
 	blind := slices.ContainsFunc(stopped, func(i int) bool {
 		return x.Servers[i].Kind == Datanode && x.Servers[i].Condition != Good
 	})

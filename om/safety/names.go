@@ -1,4 +1,4 @@
-// What the names of "ozone admin ok-to-stop" stand for. A name with several meanings stands for all of them.
+// This file resolves the arguments of "ozone admin ok-to-stop". An ambiguous name selects everything that it matches.
 
 package safety
 
@@ -37,8 +37,8 @@ func (x *index) where(matches func(Server) bool) (servers []int) {
 
 // named returns the servers with a name, and those on the machine with that name.
 //
-// Not every server is told the name of its machine. So the name holds for all servers on the same kernel, unless
-// they have different names for it, as in Docker, where these are the names of containers.
+// Not every server has a machine name configured. A machine name therefore applies to all servers on the
+// same kernel, unless these servers report different machine names, as they do in Docker containers.
 func (x *index) named(name string) []int {
 	isName := func(other string) bool { return other != "" && strings.EqualFold(other, name) }
 	agree, differ := map[string]bool{}, map[string]bool{"": true} // by boot id

@@ -17,8 +17,8 @@ type MemberDisk struct {
 	Journal   bool // it has all of the journal
 }
 
-// UseDisks changes the census of a single om and its datanodes into that of a store on several disks. A disk is as good
-// as its datanode, which has just looked at it.
+// UseDisks changes the census of a single om and its datanodes into that of a store on several disks. Each
+// disk takes the condition of its datanode, which has just checked the disk.
 func (c *Census) UseDisks(set DiskSet) {
 	server := Service{c.Metadata, "This store has only one server."}
 	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
