@@ -1,5 +1,6 @@
-// Only a new write here replaces what a client may have written at the target. Anything else compares the two first.
-// In this file, remote is what the target has with the key and the id of the version.
+// Only a new write in this store unconditionally replaces an object at the target, where a client may
+// have written too. Every other change compares the two objects first. In this file, remote is the
+// target's object with the same key and version id.
 
 package replication
 
@@ -25,14 +26,14 @@ func (v *version) mayBeNewer(remote s3client.Version) bool {
 	return remote.Date.IsZero() || !remote.Date.Before(v.stored.Modified.Truncate(time.Second))
 }
 
-// isCopy reports whether the target has the content.
+// isCopy reports whether the object at the target is a copy of this version.
 func (v *version) isCopy(remote s3client.Version) bool {
-	// An id stands for the content, whose ETag a store may change when it encrypts it.
+	// Encryption at the target may change the ETag, so for an encrypted copy a matching version id is enough.
 	return (v.SameContent(remote) || (v.HasID() && remote.Encrypted())) && v.sameForm(remote) &&
 		(v.HasID() || v.sameMetadata(remote))
 }
 
-// sameForm reports whether the object at the target has the size of the version, and is encrypted if that is.
+// sameForm reports whether the object at the target has the size of the version, and is encrypted if the version is.
 func (v *version) sameForm(remote s3client.Version) bool {
 	return !remote.Marker && remote.Size == v.Size && (v.stored.Encryption == nil || remote.Encrypted())
 }
@@ -46,8 +47,8 @@ func (v *version) sameMetadata(remote s3client.Version) bool {
 	})
 }
 
-// compareContent returns errNewer unless the object at the target is a copy that only has another ETag, as it may if
-// it is encrypted or has other parts. To find that out, it reads both.
+// compareContent reads both objects, and returns errNewer unless their content and metadata are equal. ETags
+// cannot decide this, because a copy has a different ETag if it is encrypted or split into different parts.
 func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
 	if !v.sameForm(remote) || !v.sameMetadata(remote) {
 		return errNewer
@@ -75,13 +76,14 @@ func (v *version) compareContent(ctx context.Context, remote s3client.Version) e
 	return err
 }
 
-// sendAttributes sends what can change of a version that the target has: its tags and its locks.
+// sendAttributes sends the tags and locks of a version whose content the target already has.
 func (v *version) sendAttributes(ctx context.Context, remote s3client.Version) error {
 	return cmp.Or(v.sendTags(ctx, remote), v.sendRetention(ctx, remote.Retention),
 		v.sendLegalHold(ctx, remote.LegalHold))
 }
 
-// sendTags replaces the tags. A scan only fails if they differ, because tags have no date that tells the newer ones.
+// sendTags replaces the tags at the target. During a scan of existing objects, it only compares the
+// tags and fails if they differ, because tags have no date to show which are newer.
 func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
 	if len(v.Tags) == 0 && !remote.Tagged {
 		return nil
@@ -95,7 +97,7 @@ func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
 	return err
 }
 
-// sendRetention never shortens a retention.
+// sendRetention extends or tightens the retention at the target. It never shortens a retention.
 func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) error {
 	own := v.Retention.At(time.Now())
 	stricter := own.Mode == "COMPLIANCE" && remote.Mode != own.Mode
@@ -108,7 +110,8 @@ func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) 
 	return v.remote.SetRetention(ctx, v.Version, own, stricter && remote.Mode == "GOVERNANCE")
 }
 
-// sendLegalHold replaces the legal hold. A scan only fails if the target has another one.
+// sendLegalHold sets the legal hold at the target. During a scan of existing objects, it fails instead
+// if the target has a different explicit value.
 func (v *version) sendLegalHold(ctx context.Context, remote string) error {
 	switch {
 	case v.LegalHold == remote, v.LegalHold == "", v.scanned && remote == "" && !v.Held():

@@ -35,7 +35,7 @@ type sender struct {
 	omTrouble, targetTrouble trouble
 }
 
-// trouble is why nothing can be sent, if there is such a reason.
+// trouble holds the reason why nothing can be sent, or "".
 type trouble struct{ text atomic.Pointer[string] }
 
 func (t *trouble) set(err error)  { t.text.Store(new(describe(err))) }
@@ -53,7 +53,8 @@ func (s *sender) report() client.JobReport {
 	return client.JobReport{Error: cmp.Or(s.omTrouble.String(), s.targetTrouble.String())}
 }
 
-// follow takes over the rules of a target, and connects to it the first time.
+// follow stores the latest state of a target, and connects on the first call. It returns
+// errTargetChanged if the target was removed, enabled or disabled, or has a new address.
 func (s *sender) follow(t *client.Target) (err error) {
 	old := s.target.Load()
 	switch {
@@ -75,8 +76,8 @@ func (s *sender) disconnect() {
 	}
 }
 
-// sendPatiently sends a change, and returns the number of bytes. It waits for as long as the target does not work at
-// all, so an error is one of this change.
+// sendPatiently sends a change with retries, and returns the number of bytes sent. It waits out any outage
+// of the target, so an error is specific to this change.
 func (s *sender) sendPatiently(ctx context.Context, change client.Unsent) (int64, error) {
 	for tried := 1; ; {
 		began := time.Now()
@@ -97,8 +98,8 @@ func (s *sender) sendPatiently(ctx context.Context, change client.Unsent) (int64
 	}
 }
 
-// awaitTarget returns when the target answers. It reports whether the target was away after a request began that
-// has just failed. All senders share the probes.
+// awaitTarget is called after a failed request, and blocks until the target answers a probe. It reports
+// whether any probe has failed since the request began. Concurrent callers share the probes.
 func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) (wasAway bool) {
 	failed := time.Now()
 	if s.probing.LockContext(ctx) != nil {

@@ -48,7 +48,7 @@ func describeObject(o client.Object) s3client.Version {
 	return v
 }
 
-// copy sends the content of the version with everything else that it has, except for its ACL.
+// copy sends the content of the version with all its metadata except the ACL.
 func (v *version) copy(ctx context.Context) error {
 	if v.stored.Encryption != nil && v.stored.Encryption.Kind == sse.KindCustomer {
 		return refusal("it is encrypted with a key of the client (SSE-C), which this store does not have")
@@ -66,8 +66,8 @@ func (v *version) copy(ctx context.Context) error {
 	})
 }
 
-// parts returns the parts in which the version is sent, none for a single PUT. If possible they are its own, so that
-// the copy gets the same ETag. Parts that were appended can be too small for that.
+// parts returns the parts in which the version is sent, none for a single PUT. The original parts are used
+// if possible, so that the copy gets the same ETag. Parts that were appended can be too small for that.
 func (v *version) parts() (parts []client.Part) {
 	own, small := v.stored.Parts, func(p client.Part) bool { return p.Size < minPart }
 	if n := len(own); n > 0 && !slices.ContainsFunc(own[:n-1], small) {
@@ -79,8 +79,9 @@ func (v *version) parts() (parts []client.Part) {
 	return parts
 }
 
-// checksumFor returns the checksum that a copy in these parts keeps. Only targets with versions are known to take one.
-// For an upload, each part needs a checksum too, and MinIO refuses algorithms that it does not know.
+// checksumFor returns the checksum to send with a copy that consists of these parts. Only targets that
+// receive versions are known to accept checksums. A multipart upload also needs a checksum for each
+// part, and an algorithm that MinIO knows.
 func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
 	for _, c := range v.stored.Checksums {
 		sum := s3client.Checksum{Algorithm: c.Algorithm, Value: c.Value, Composite: c.Type != request.FullObject}
@@ -103,7 +104,7 @@ func checksumOf(p client.Part, algorithm string) s3client.Checksum {
 	return s3client.Checksum{}
 }
 
-// md5 returns the ETag of the version or of a part, unless its encryption makes the ETag something else than an MD5.
+// md5 returns etag, or "" if the version is encrypted in a way that makes its ETags differ from MD5 sums.
 func (v *version) md5(etag string) string {
 	if v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3 {
 		return ""
@@ -138,7 +139,7 @@ func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
 	return err
 }
 
-// read passes n bytes of the version, from an offset, to use.
+// read calls use with a reader for n bytes of the version, starting at offset.
 func (v *version) read(ctx context.Context, offset, n int64, use func(io.Reader) error) error {
 	if n == 0 {
 		return use(http.NoBody)
@@ -162,8 +163,9 @@ func (v *version) read(ctx context.Context, offset, n int64, use func(io.Reader)
 	return use(b)
 }
 
-// body is the body of a request. It ends with the lease, so that a gateway that was frozen does not complete a copy
-// of a version that another one has deleted meanwhile. The transport may still read it after the request has failed.
+// body is the body of a request. Reads fail once the lease has expired, so that a gateway that was
+// frozen cannot finish copying a version that another gateway has since deleted at the target. The
+// transport may still read the body after the request has failed.
 type body struct {
 	lease   context.Context
 	mu      sync.Mutex
@@ -183,7 +185,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// end closes the content. interrupt makes a Read return that is in progress.
+// end closes the content. interrupt must unblock any Read that is in progress.
 func (b *body) end(interrupt func()) {
 	interrupt()
 	b.mu.Lock()

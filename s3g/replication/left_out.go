@@ -1,5 +1,5 @@
-// Copies from other stores are not sent on, and do not say where they came from. So only the target knows whether it
-// lacks them.
+// Versions copied from other stores are not replicated further, and do not record where they came from. The
+// only way to learn whether a target lacks them is to ask the target.
 
 package replication
 
@@ -23,8 +23,8 @@ type Versions interface {
 	GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
 }
 
-// CheckLeftOut returns an error if the target lacks a copy from another store that its rules select. It sends one
-// request for each such version, and changes nothing. The target must have its secret.
+// CheckLeftOut returns an error if the target lacks a copy from another store that its rules select. It
+// sends one request for each such version, and changes nothing. t must include the target's secret key.
 func CheckLeftOut(ctx context.Context, store Versions, t client.Target) error {
 	remote, err := connect(t.TargetAddress, nil)
 	if err != nil {

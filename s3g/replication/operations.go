@@ -23,8 +23,8 @@ type Operations struct {
 	Access *access.Control
 }
 
-// GetBucketReplication returns the handler of GET ?replication. asStored answers all clients but mc, which finds the
-// target of a rule only by a name in MinIO's form.
+// GetBucketReplication returns the handler of GET ?replication. The handler delegates to asStored for all
+// clients except mc, which recognises a rule's target only by an ARN in MinIO's format.
 func (s Operations) GetBucketReplication(asStored request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 		if agent := r.UserAgent(); !strings.Contains(agent, "minio-go/") || !strings.Contains(agent, " mc") {
@@ -70,8 +70,8 @@ func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Re
 	return request.WriteNoContent(w)
 }
 
-// GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here. They cannot say that a
-// replica is not checked, and would look healthy, so then it fails.
+// GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here. It fails if a
+// target is in doubt, because the counters cannot express that and would look healthy.
 func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
 	if err != nil {

@@ -23,8 +23,8 @@ const (
 
 // queue fetches the changes of one target from om, has them sent, and reports the results. It lasts for one lease.
 //
-// Invariant: the changes of one key are sent one after the other, and each looks at the store only when it is its
-// turn. So the last request about a version reflects its last change, and a copy cannot overtake a deletion.
+// Invariant: the changes of one key are sent one after the other, and each reads the version from the store only when
+// its turn comes. So the last request about a version reflects its last change, and a copy cannot overtake a deletion.
 type queue struct {
 	*sender
 	waiting, failed cursor
@@ -57,7 +57,7 @@ type cursor struct {
 	held  int // fetched, and not yet reported as finished
 }
 
-// errTargetChanged ends a queue. The next one uses the new address, or drops the changes.
+// errTargetChanged stops a queue. The next queue uses the new address, or drops the changes.
 var errTargetChanged = errors.New("the target has changed")
 
 // run works until ctx ends, or the target changes.
@@ -177,7 +177,7 @@ func (q *queue) take(key string) (rows []client.Unsent) {
 	return rows
 }
 
-// merge returns one change that stands for several of a version.
+// merge combines several changes of one version into a single change.
 func merge(rows []client.Unsent) client.Unsent {
 	all := rows[0]
 	for _, row := range rows[1:] {
@@ -209,7 +209,8 @@ func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) 
 	return more
 }
 
-// finish reports a page of results to om. With scan, it also does without any, because that moves the scan on.
+// finish reports a page of results to om. If scan is set, it calls om even without results, because
+// each call advances the scan of existing objects.
 func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
 	q.mu.Lock()
 	results := q.results[:min(len(q.results), page)]

@@ -20,7 +20,7 @@ import (
 // findTargetsEvery is the interval at which a gateway asks for new targets.
 const findTargetsEvery = 2 * time.Second
 
-// Service sends changes to targets. Each gateway has one, and job leases give each target to one of them.
+// Service sends changes to targets. Each gateway runs a Service, and job leases assign each target to one gateway.
 type Service struct {
 	Store      storage.Store
 	Encryption *encryption.Service

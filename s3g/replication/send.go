@@ -26,8 +26,8 @@ type version struct {
 	scanned          bool          // it has not changed here, so it must not replace what may be newer at the target
 }
 
-// send makes a version at the target what it is here now. It returns the number of bytes that it has sent. Every
-// request that it sends can be repeated, also after its response was lost.
+// send brings a version at the target up to date with this store, and returns the number of bytes sent.
+// Every request that it sends is safe to repeat, even if the response was lost.
 func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	t := s.target.Load()
 	if _, selected := t.Selects(change.Key, nil, true); !selected { // the rules have changed
@@ -49,7 +49,7 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	}
 	var selected bool
 	v.StorageClass, selected = t.Selects(v.Key, o.Meta.Tags, o.DeleteMarker)
-	// The rule may have changed since the deletion, perhaps in order to save the copy.
+	// Check the current rule, which may have been changed after the deletion in order to keep the target's copy.
 	ofKeys, ofVersions := t.SendsDeletions(v.Key)
 	removes := change.Removed && (ofVersions || (ofKeys && !t.Versions))
 	if (absent && !removes) || (!absent && (!selected || (o.DeleteMarker && !ofKeys))) {
@@ -70,8 +70,8 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 
 const errOtherKey = refusal("the target takes this key for another one")
 
-// checkKey asks the target about a key that MinIO changes without an error, so that a request would replace or delete
-// another object. It drops a slash at the beginning, and takes its own mark for folders for a slash.
+// checkKey returns errOtherKey if the target silently changes the key, because a request would then replace
+// or delete a different object. MinIO drops a leading slash, and treats the suffix __XLDIR__ as a slash.
 func (v *version) checkKey(ctx context.Context) error {
 	slash, mark := strings.HasPrefix(v.Key, "/"), strings.HasSuffix(v.Key, "__XLDIR__")
 	if !slash && !mark {
@@ -97,7 +97,8 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		case v.isCopy(remote):
 			return 0, v.sendAttributes(ctx, remote)
 		case v.HasID():
-			// Somebody has replaced one of the two under its id, and the target's may be the only true one.
+			// The version was replaced under the same id at one of the two sites. The target may have
+			// the only genuine copy.
 			return 0, refusal("the target has other content with the id of this version")
 		case v.mayBeNewer(remote):
 			if err := v.compareContent(ctx, remote); err != nil {

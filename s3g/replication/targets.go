@@ -45,7 +45,7 @@ func connect(a client.TargetAddress, transport http.RoundTripper) (*s3client.Cli
 	return c, err
 }
 
-// Register tries a target, finds out whether it can get versions, and stores it. For id, see client.SetTarget.
+// Register tests a target, finds out whether it can receive versions, and stores it. For id, see client.SetTarget.
 func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 	a client.TargetAddress) (client.Target, error) {
 	source, err := store.GetBucket(ctx, ref, "")
@@ -67,7 +67,8 @@ func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
 	return store.SetTarget(ctx, ref, id, a)
 }
 
-// examine completes an address. It begins and aborts an upload, which shows that the key may write.
+// examine fills in the region of an address, and whether the target receives versions. It begins and
+// aborts an upload to verify that the access key may write.
 func examine(ctx context.Context, store Store, c *s3client.Client, source client.Bucket,
 	a *client.TargetAddress) (err error) {
 	if a.Region == "" {
@@ -91,7 +92,7 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 	if s3client.Status(err) != http.StatusNotFound {
 		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
 	}
-	// Only stores that take MinIO's copies of versions name errors in this header. Proxies leave it alone.
+	// Only stores that support MinIO's replication of versions send this header. Proxies do not change it.
 	if source.Versioning != enabled || h.Get("X-Minio-Error-Code") == "" {
 		return nil
 	}
@@ -148,7 +149,7 @@ func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Config
 		return c, err
 	}
 	targets, err := store.ListTargets(ctx, ref)
-	// A name in AWS's form has become ambiguous if a younger target has a bucket with the same name.
+	// An ARN in AWS's format becomes ambiguous if a target with the same bucket name is added, so use the oldest match.
 	for i, r := range c.Rules {
 		if at := slices.IndexFunc(targets, func(t client.Target) bool {
 			return r.Destination.Bucket == "arn:aws:s3:::"+t.Bucket
@@ -186,7 +187,7 @@ func setRules(ctx context.Context, store Store, ref client.BucketRef, doc []byte
 	return store.SetReplicationRules(ctx, ref, doc, rules, expectedOwner)
 }
 
-// Summary says in one line what a target gets, and how far it is.
+// Summary describes in one line what a target receives, and its progress.
 func Summary(t client.Target) string {
 	state := "up to date"
 	switch {
@@ -218,7 +219,7 @@ func Summary(t client.Target) string {
 	return Gets(t) + "; " + state
 }
 
-// Gets says which of the two kinds a target is.
+// Gets describes whether a target receives all versions or only current objects.
 func Gets(t client.Target) string {
 	if t.Versions {
 		return "gets all versions"
@@ -226,8 +227,8 @@ func Gets(t client.Target) string {
 	return "gets the current objects"
 }
 
-// Backlog returns the changes that have failed at a target, and with waiting also those that wait. An error is the
-// last element.
+// Backlog yields the changes that have failed at a target and, if waiting is set, also the pending changes.
+// The sequence stops after an error.
 func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) iter.Seq2[client.Unsent, error] {
 	return func(yield func(client.Unsent, error) bool) {
 		for failed, after := true, []byte(nil); failed || waiting; {
