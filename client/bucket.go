@@ -98,6 +98,13 @@ func (c *Client) DeleteBucket(ctx context.Context, ref BucketRef, expectedOwner 
 	return err
 }
 
+// StatBucket is a cheaper GetBucket whose result has no Usage and no History.
+func (c *Client) StatBucket(ctx context.Context, ref BucketRef, expectedOwner string) (Bucket, error) {
+	op := &ompb.GetBucket{Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner, Brief: true}
+	resp, err := c.submit(ctx, ompb.New(op))
+	return bucketFrom(resp.GetBucket()), err
+}
+
 // GetBucket returns a bucket. expectedOwner "" accepts any owner.
 func (c *Client) GetBucket(ctx context.Context, ref BucketRef, expectedOwner string) (Bucket, error) {
 	op := &ompb.GetBucket{Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner}

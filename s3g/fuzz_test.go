@@ -74,6 +74,10 @@ func (noBuckets) GetBucket(context.Context, client.BucketRef, string) (client.Bu
 	return client.Bucket{}, ozerr.New(ozerr.BucketNotFound, "")
 }
 
+func (noBuckets) StatBucket(context.Context, client.BucketRef, string) (client.Bucket, error) {
+	return client.Bucket{}, ozerr.New(ozerr.BucketNotFound, "")
+}
+
 // noUsers is a store without users.
 type noUsers struct{ storage.Store }
 

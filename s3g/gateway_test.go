@@ -506,6 +506,13 @@ func (s *store) GetBucket(ctx context.Context, ref client.BucketRef, owner strin
 	return s.Store.GetBucket(ctx, ref, owner)
 }
 
+func (s *store) StatBucket(ctx context.Context, ref client.BucketRef, owner string) (client.Bucket, error) {
+	if err := s.failed(); err != nil {
+		return client.Bucket{}, err
+	}
+	return s.Store.StatBucket(ctx, ref, owner)
+}
+
 func (s *store) ListBuckets(ctx context.Context, o client.ListBucketsOptions) ([]client.Bucket, bool, error) {
 	if err := s.failed(); err != nil {
 		return nil, false, err

@@ -32,6 +32,11 @@ func (s *reading) GetBucket(ctx context.Context, ref client.BucketRef, owner str
 	return s.Store.GetBucket(ctx, ref, owner)
 }
 
+func (s *reading) StatBucket(ctx context.Context, ref client.BucketRef, owner string) (client.Bucket, error) {
+	s.note("bucket")
+	return s.Store.StatBucket(ctx, ref, owner)
+}
+
 func (s *reading) GetObject(ctx context.Context, ref client.KeyRef, owner string) (client.Object, error) {
 	s.note("object")
 	return s.Store.GetObject(ctx, ref, owner)

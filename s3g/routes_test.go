@@ -247,6 +247,10 @@ func (down) GetBucket(context.Context, client.BucketRef, string) (client.Bucket,
 	return client.Bucket{}, ozerr.New(ozerr.Unavailable, "down")
 }
 
+func (down) StatBucket(context.Context, client.BucketRef, string) (client.Bucket, error) {
+	return client.Bucket{}, ozerr.New(ozerr.Unavailable, "down")
+}
+
 // Clients without credentials cannot use much memory with many parameters.
 func TestTooManyParameters(t *testing.T) {
 	many := strings.Repeat("a&", 20_000)

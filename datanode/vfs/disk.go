@@ -122,12 +122,10 @@ func (d diskFile) control(op string, f func(fd int) error) error {
 	return nil
 }
 
+// Size seeks to the end, which is harmless because all reads and writes name their offsets. fstat would cost more:
+// since Linux 6.13, reading a file's timestamps makes the next write update the inode.
 func (d diskFile) Size() (int64, error) {
-	st, err := d.Stat()
-	if err != nil {
-		return 0, err
-	}
-	return st.Size(), nil
+	return d.Seek(0, io.SeekEnd)
 }
 
 // Identity implements File with the device and the inode.

@@ -230,8 +230,11 @@ func HasBuckets(tx *table.Txn) bool { return holdsAny(table.Buckets.Iter(tx, nil
 // holdsAny reports whether an iterator has a row, and closes it.
 func holdsAny(it *table.Iter) bool { return it.Count(1) > 0 }
 
-func (c *call) getBucket(b *ompb.BucketInfo, _ *ompb.GetBucket) (*ompb.Response, error) {
-	b.Usage, b.History = c.usage(bucketUsage(b)), c.historyInfo(b)
+func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response, error) {
+	if !r.Brief {
+		b = proto.CloneOf(b)
+		b.Usage, b.History = c.usage(bucketUsage(b)), c.historyInfo(b)
+	}
 	return bucketResponse(b), nil
 }
 

@@ -92,7 +92,7 @@ var reads = newHandlers(
 	// Volumes and buckets
 	handle((*call).getVolume),
 	handle((*call).listVolumes),
-	inBucket((*call).getBucket),
+	inSharedBucket((*call).getBucket),
 	handle((*call).listBuckets),
 	handle((*call).getBucketDocument),
 	handle((*call).getUsage),

@@ -64,8 +64,12 @@ func (k KeyTable) Has(t *Txn, row []byte) bool { return k.rows.Has(t, row) }
 
 // Head returns the fields of a listing (without blocks, parts and metadata), or nil.
 func (k KeyTable) Head(t *Txn, row []byte) *ompb.KeyInfo {
-	info := &ompb.KeyInfo{}
-	if !t.get(k.rows.key(row), func(v []byte) error { return head(v, info) }) {
+	var info *ompb.KeyInfo
+	decode := func(v []byte) error {
+		info = &ompb.KeyInfo{}
+		return head(v, info)
+	}
+	if !t.get(k.rows.key(row), decode) {
 		return nil
 	}
 	info.Key = k.name(row)

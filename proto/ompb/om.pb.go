@@ -3700,6 +3700,7 @@ type GetBucket struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	ExpectedOwner string                 `protobuf:"bytes,2,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
+	Brief         bool                   `protobuf:"varint,3,opt,name=brief,proto3" json:"brief,omitempty"` // omit the usage and the history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3746,6 +3747,13 @@ func (x *GetBucket) GetExpectedOwner() string {
 		return x.ExpectedOwner
 	}
 	return ""
+}
+
+func (x *GetBucket) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
 }
 
 type ListBuckets struct {
@@ -20535,10 +20543,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06scheme\x18\xc8\x01 \x01(\tR\x06scheme\"\\\n" +
 	"\fDeleteBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
-	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\"Y\n" +
+	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\"o\n" +
 	"\tGetBucket\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
-	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\"\x7f\n" +
+	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x14\n" +
+	"\x05brief\x18\x03 \x01(\bR\x05brief\"\x7f\n" +
 	"\vListBuckets\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x16\n" +

@@ -12,11 +12,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// BucketOf returns the properties of the addressed bucket. The error is AccessDenied if the bucket has another
-// owner than expected.
+// BucketOf returns the properties of the addressed bucket; in a request for an object, without usage and history.
+// The error is AccessDenied if the bucket has another owner than expected.
 func (a *Control) BucketOf(r *request.Request, on *request.Resource) (client.Bucket, error) {
 	if on.Bucket == nil {
-		b, err := a.store.GetBucket(r.Context(), r.BucketRef(), r.ExpectedOwner(on))
+		get := a.store.GetBucket
+		if r.Target.Level == request.Object {
+			get = a.store.StatBucket
+		}
+		b, err := get(r.Context(), r.BucketRef(), r.ExpectedOwner(on))
 		if err != nil {
 			return b, err
 		}

@@ -16,6 +16,7 @@ import (
 // minio-go.
 func (a Auth) canonicalRequest(r *http.Request, path string, tabs, sent bool) string {
 	var b strings.Builder
+	b.Grow(384) // enough for most requests
 	b.WriteString(r.Method)
 	b.WriteByte('\n')
 	b.WriteString(path)

@@ -100,10 +100,10 @@ func (a Auth) checkSigned(r *http.Request) error {
 		missing = append(missing, "host")
 	}
 	for name := range r.Header {
-		lower := strings.ToLower(name)
-		if (!strings.HasPrefix(lower, "x-amz-") && !strings.HasPrefix(lower, importPrefix)) || a.signs(lower) {
+		if (!hasPrefixFold(name, "x-amz-") && !hasPrefixFold(name, importPrefix)) || a.signs(name) {
 			continue
 		}
+		lower := strings.ToLower(name)
 		if a.Kind == QueryV4 && lower == "x-amz-content-sha256" &&
 			(a.PayloadHash == unsignedPayload || a.PayloadHash == r.Header.Get(name)) {
 			continue // only makes the check of the body stricter
@@ -133,8 +133,12 @@ func repeats(names []string) bool {
 	return len(slices.Compact(lower)) < len(names)
 }
 
-func (a Auth) signs(lower string) bool {
-	return slices.ContainsFunc(a.SignedHeaders, func(s string) bool { return strings.EqualFold(s, lower) })
+func hasPrefixFold(s, prefix string) bool {
+	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
+}
+
+func (a Auth) signs(header string) bool {
+	return slices.ContainsFunc(a.SignedHeaders, func(s string) bool { return strings.EqualFold(s, header) })
 }
 
 // signingKey derives the signing key of the scope from a secret.

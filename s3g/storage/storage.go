@@ -38,6 +38,7 @@ type Buckets interface {
 	CreateBucket(ctx context.Context, o client.CreateBucketOptions) (client.Bucket, error)
 	DeleteBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) error
 	GetBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) (client.Bucket, error)
+	StatBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) (client.Bucket, error)
 	SetBucket(ctx context.Context, ref client.BucketRef, change client.BucketChange,
 		expectedOwner string) (client.Bucket, error)
 	// ListenEvents waits a moment for events; after is the position that the previous call returned.
