@@ -14,8 +14,8 @@ type CheckOptions struct {
 	Progress        func(done float64) // gets a number from 0 to 1, several times a second; may be nil
 }
 
-// Check has om's leader check the whole store, and returns the report. What the check finds is no error. If ctx ends,
-// the check goes on, and the status shows its result.
+// Check asks om's leader to check the whole store, and returns the report. Findings are part of the report,
+// not errors. If ctx is cancelled, the check continues, and "ozone admin status" reports its result.
 func (c *Client) Check(ctx context.Context, o CheckOptions) (*ompb.CheckReport, error) {
 	req := &ompb.CheckStore{Id: rand.Text(), ReadData: o.ReadData, ResumeDeletions: o.ResumeDeletions}
 	for {

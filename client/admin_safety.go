@@ -17,7 +17,7 @@ type Safety struct {
 	IncompleteContainers uint64 `json:"incompleteContainers,omitempty"`
 }
 
-// Tolerance is how many disks, or machines, or racks may fail, whichever they are.
+// Tolerance is how many arbitrary disks, machines or racks may fail.
 type Tolerance struct {
 	Disks    int `json:"disks"`
 	Machines int `json:"machines"`

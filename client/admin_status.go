@@ -23,7 +23,8 @@ type ClusterStatus struct {
 	CopyBytes      uint64        // of these, estimated
 	Encoding       EncodingReport
 	Jobs           []JobStatus // the backup and the replications
-	// When a check of the store has last passed, and one that has read all data; zero: never.
+	// CheckPassed is when a check of the store last passed, and DataCheckPassed is the same for a
+	// check that read all data. The zero time means never.
 	CheckPassed, DataCheckPassed time.Time
 
 	Disks     []StoreDisk // only in a store on several disks of one machine
@@ -44,12 +45,12 @@ const (
 	DiskOK      = "ok"
 	DiskLeaving = "leaving" // its data are being moved to the other disks
 	DiskLost    = "lost"    // it is missing, has failed or does not answer
-	DiskUnused  = "unused"  // the folder is no disk of the store
+	DiskUnused  = "unused"  // the folder is not a disk of the store
 )
 
-// ChangeDisks adds the folder add to a store on several disks of one machine, and removes the disk with the path or id
-// remove. One of them may be "". A disk that works leaves only when its data have been moved. Without force, a folder
-// that has other files, or seems to be on no disk of its own is refused.
+// ChangeDisks adds the folder add to a store on several disks of one machine, and removes the disk with the
+// path or id remove. One of them may be "". A working disk is removed only after its data have been moved.
+// Without force, a folder is refused if it contains other files or does not seem to be on a separate disk.
 func (c *Client) ChangeDisks(ctx context.Context, add, remove string, force bool) error {
 	_, err := c.submit(ctx, ompb.New(&ompb.ChangeDisks{Add: add, Remove: remove, Force: force}))
 	return err

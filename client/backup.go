@@ -13,7 +13,7 @@ import (
 // BackupJob is the name of the job lease of the backup, and its label in the metrics.
 const BackupJob = ompb.BackupJob
 
-// BackupState returns what a backup of the whole store, or its restore, has to know.
+// BackupState returns the information that a backup or a restore of the whole store needs from om.
 func (c *Client) BackupState(ctx context.Context, req *ompb.GetBackupState) (*ompb.BackupState, error) {
 	resp, err := c.submit(ctx, ompb.New(req))
 	return resp.GetBackupState(), err
@@ -28,7 +28,8 @@ func (c *Client) FillDisks(ctx context.Context) error {
 	return err
 }
 
-// ResumeAfterRestore ends the trial of a restored store, which then fills its disks and acts on its own.
+// ResumeAfterRestore ends the trial of a restored store, which then copies the backup to its disks and
+// resumes its background work.
 func (c *Client) ResumeAfterRestore(ctx context.Context) error {
 	err := c.FillDisks(ctx)
 	if err == nil {
@@ -37,7 +38,7 @@ func (c *Client) ResumeAfterRestore(ctx context.Context) error {
 	return err
 }
 
-// ForgetBackup ends the warning that no gateway makes backups any more.
+// ForgetBackup clears the warning that no gateway makes backups any more.
 func (c *Client) ForgetBackup(ctx context.Context) error {
 	_, err := c.submit(ctx, ompb.New(&ompb.ExpectBackup{}))
 	return err

@@ -90,14 +90,14 @@ func (c *Client) RemoveTarget(ctx context.Context, ref BucketRef, id uint64) err
 	return err
 }
 
-// ResyncTarget makes the sender compare all versions that the rules of a target select, and send what it lacks.
+// ResyncTarget makes the sender compare all selected versions with the target, and send those that the target lacks.
 func (c *Client) ResyncTarget(ctx context.Context, ref BucketRef, id uint64) error {
 	_, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeTargets{Ref: bucketRefTo(ref), Target: id,
 		Change: &ompb.ChangeTargets_Resync{Resync: true}}))
 	return err
 }
 
-// SetReplicationRules replaces the rules of a bucket, the one with the highest priority first, and their document.
+// SetReplicationRules replaces the rules of a bucket and their document. rules must be sorted by descending priority.
 func (c *Client) SetReplicationRules(ctx context.Context, ref BucketRef, document []byte, rules []ReplicationRule,
 	expectedOwner string) error {
 	set := &ompb.ChangeTargets_Rules{Document: document}
@@ -133,8 +133,8 @@ func (c *Client) ListUnsent(ctx context.Context, t *Target, failed bool, after [
 	return targetFrom(resp.GetUnsent().GetTarget()), rows, err
 }
 
-// FinishUnsent removes up to 1000 changes, except for those with an Error, which become failed ones. It also moves a
-// scan on.
+// FinishUnsent removes up to 1000 changes from a target's queue. Changes with an Error are marked as failed
+// instead. The call also advances any scan of existing objects.
 func (c *Client) FinishUnsent(ctx context.Context, t *Target, done []Unsent) error {
 	const maxError = 200 // bytes
 	op := &ompb.FinishUnsent{BucketId: t.SourceID, Target: t.ID}

@@ -45,7 +45,7 @@ type Document struct {
 	Kind    string
 	Content []byte
 	Index   uint64 // raft index of its last change; ignored in a BucketChange
-	// Principals are, for a policy, the ids of the users and roles that it names, by these names.
+	// Principals maps the names of the users and roles in a policy to their ids.
 	Principals map[string]string
 }
 

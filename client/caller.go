@@ -20,7 +20,7 @@ func Caller(ctx context.Context) string {
 type Origin struct {
 	Address, UserAgent string
 	Actor              string // the user or role of IAM that acts for the caller, for UndoOptions.By; "": the caller
-	AccessKey          string // the permanent one behind the request, for ReleaseOptions.Names; "": none
+	AccessKey          string // the permanent key behind the request, if any; see ReleaseOptions.AccessKey
 }
 
 type originKey struct{}
@@ -37,8 +37,8 @@ func originOf(ctx context.Context) Origin {
 
 type asReplicaKey struct{}
 
-// AsReplica returns a context for changes that are copied from another store. They are not replicated.
-// replicated tells replication from an import.
+// AsReplica returns a context for changes that are copied from another store. They are not replicated. The
+// argument replicated is true for bucket replication and false for an import.
 func AsReplica(ctx context.Context, replicated bool) context.Context {
 	return context.WithValue(ctx, asReplicaKey{}, replicated)
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// smallChunk is the size of the buffers for small objects, unless chunks are even smaller. So
-// many concurrent small transfers do not use a full chunk each.
+// smallChunk is the size of the buffers for small objects, unless chunks are even smaller. It keeps
+// concurrent small transfers from using a full chunk each.
 const smallChunk = 64 << 10
 
 // chunk is pooled memory with some bytes of a body or a block. It returns to the pool when the

@@ -1,3 +1,5 @@
+// Package client stores and reads objects, and administers a store. It talks to om and the datanodes, either over the
+// network or within one process. The gateway and the command line both use it. DESIGN.md describes its guarantees.
 package client
 
 import (

@@ -9,7 +9,7 @@ type Config struct {
 	LocalOM   bool // om is in the same process, so no request is sent twice
 	OwnsOM    bool // this process has started om, and no other process can while it runs
 	ChunkSize int  // bytes in one write or read call; 256 KiB to 4 MiB, whole checksum units of 256 KiB
-	// The same for a large object, from its 9th chunk on; below ChunkSize: all chunks use ChunkSize.
+	// LargeChunk replaces ChunkSize from an object's 9th chunk on. It is ignored if it is less than ChunkSize.
 	LargeChunk     int
 	LargeTransfers int           // objects that are written or read with large chunks at the same time
 	StripeMemory   int64         // bytes of all stripes that are being collected or sent, half for each

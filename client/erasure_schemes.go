@@ -29,7 +29,8 @@ type ReplicationConfig struct {
 	Scheme      string // "": the default
 }
 
-// EncodingReport says how the containers with data are stored. Each is in one of the first four amounts.
+// EncodingReport says how the containers with data are stored. Each container is counted in exactly
+// one of the first four fields.
 type EncodingReport struct {
 	Replicated Stored // has replicas, and keeps them
 	Waiting    Stored // is to be encoded, or to get another scheme or replicas again
@@ -57,7 +58,7 @@ func (r EncodingReport) InUse() bool {
 	return r.Waiting.Containers+r.Encoded.Containers+r.Degraded.Containers > 0
 }
 
-// Stored is an amount of containers.
+// Stored is a number of containers and their total size.
 type Stored struct {
 	Containers uint64
 	Bytes      uint64 // of their blocks, counted once

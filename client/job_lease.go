@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// JobReport says how far a job is, for the status, the metrics and the alerts.
+// JobReport describes the progress of a job, for the status, the metrics and the alerts.
 type JobReport struct {
 	Title           string        // of the kind of job, such as "Backup"
 	Text            string        // what the status says besides the fields below
@@ -41,11 +41,13 @@ const (
 	maxReportText  = 1000 // bytes
 )
 
-// RunWithLease waits until this client has the lease on a job, calls work once, and gives the lease back. Nobody else
-// has the lease until some seconds after the context of work has ended. Its Err method looks at the clock, so it also
-// tells a process that was frozen. report is called every few seconds, concurrently with work, and at the end.
+// RunWithLease waits until this client has the lease on a job, calls work once, and gives the lease
+// back. Nobody else has the lease until some seconds after the context of work has ended. That
+// context's Err method checks the clock, so even a process that was frozen notices at once that the
+// lease has expired. report is called every few seconds, concurrently with work, and at the end.
 //
-// It returns the error of work, or ErrJobLeaseLost. It waits while om is unavailable, but not if om refuses.
+// RunWithLease returns the error of work, or ErrJobLeaseLost. It waits while om is unavailable, but
+// fails if om refuses the request.
 func (c *Client) RunWithLease(ctx context.Context, job string, report func() JobReport,
 	work func(context.Context) error) error {
 	l := &jobLease{c: c, job: job, report: report}
@@ -54,7 +56,7 @@ func (c *Client) RunWithLease(ctx context.Context, job string, report func() Job
 		return err
 	}
 	l.Context, l.cancel = context.WithCancelCause(ctx)
-	// The lease is renewed until work has returned, also if ctx has ended before.
+	// The lease is renewed until work has returned, even if ctx is cancelled earlier.
 	stop := ticks.Go(context.WithoutCancel(ctx), func(ctx context.Context) { l.renew(ctx, period/jobRenewals) })
 	err = work(l)
 	stop()
@@ -106,7 +108,7 @@ func (l *jobLease) acquire(ctx context.Context) (period time.Duration, err error
 	}
 }
 
-// renew renews the lease until ctx ends, or ends the work.
+// renew renews the lease until ctx is done. If the lease is lost, renew cancels the work.
 func (l *jobLease) renew(ctx context.Context, step time.Duration) {
 	for wait := step; ticks.Sleep(ctx, min(wait, time.Until(*l.until.Load()))); {
 		left := time.Until(*l.until.Load())

@@ -28,8 +28,8 @@ type Listing struct {
 	Next           string // After of the next page
 }
 
-// ListObjects returns a page of a bucket's keys. In the past, and in a fork that is being copied, a truncated page
-// can be short. It is empty only if o.EmptyAfter has passed.
+// ListObjects returns a page of a bucket's keys. For a past state, and for a fork that is being copied, a
+// truncated page can be short. It is empty only if o.EmptyAfter has passed.
 func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
 	for start := time.Now(); ; {
 		page, err := c.listObjects(ctx, ref, o)
@@ -41,7 +41,7 @@ func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) 
 	}
 }
 
-// listObjects returns one page of om, which skips only a limited number of keys.
+// listObjects fetches one page from om. The page can be empty, because om limits how many keys it skips.
 func (c *Client) listObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
 	op := &ompb.ListKeys{
 		Ref: bucketRefTo(ref), Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After,
@@ -89,7 +89,7 @@ func (c *Client) ListVersions(ctx context.Context, ref BucketRef, o VersionListO
 	}
 }
 
-// listVersions returns one page of om, which can be empty in a fork that is being copied.
+// listVersions fetches one page from om. The page can be empty in a fork that is being copied.
 func (c *Client) listVersions(ctx context.Context, ref BucketRef, o VersionListOptions) (VersionListing, error) {
 	op := &ompb.ListVersions{
 		Ref: bucketRefTo(ref), Prefix: o.Prefix, Delimiter: o.Delimiter, AfterKey: o.AfterKey,

@@ -11,13 +11,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Moment names a state of a bucket. At most one of Time, Snapshot and Index is set; the zero value is the present.
-// Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does not have that state.
+// Moment is a point in time in a bucket's history. At most one of Time, Snapshot and Index is set; the zero value is
+// the present. Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does not have that state.
 type Moment struct {
 	Time     time.Time // stands for the start of its second
 	Snapshot string
 	Index    uint64 // a position in om's log, which om has returned
-	// Emptied marks the Index of History.Full. An undo to it gives each missing key the last version that it had.
+	// Emptied is set in History.Full. An undo to such a Moment restores the last version of each missing key.
 	Emptied bool
 }
 
@@ -66,7 +66,7 @@ func momentTo(m Moment) *ompb.At {
 	return nil
 }
 
-// getPast is GetObject for an earlier moment. If ref has a version id, it must be that of the version.
+// getPast is GetObject for the point in time ref.At. If ref has a version id, the version found must have that id.
 func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	op := &ompb.GetKey{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: momentTo(ref.At),

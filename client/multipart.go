@@ -158,9 +158,9 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 	return partInfoFrom(resp.GetPart()), nil
 }
 
-// SharePart makes the bytes of from at an offset a part of an upload, without copying them. part has their size and
-// digests, and the number. Neither the object nor the upload may be encrypted. Errors: ozerr.InvalidRequest if the
-// bytes are not whole blocks or have been deleted.
+// SharePart turns a range of the object from, starting at offset, into a part of an upload without copying the
+// bytes. part holds the size, the digests and the part number. Neither the object nor the upload may be encrypted.
+// The error is ozerr.InvalidRequest if the range does not consist of whole blocks or has been deleted.
 func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, offset int64, part Part) (Part, error) {
 	op := &ompb.CommitPart{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID, ExpectedOwner: ref.ExpectedOwner, Shared: true,

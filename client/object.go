@@ -24,10 +24,10 @@ type PutOptions struct {
 	Meta          Meta
 	Condition     Condition
 	ExpectedOwner string // required owner of the bucket; "" for any
-	// Storage overrides what the bucket says. An object with a scheme of its own keeps it if the bucket's changes.
+	// Storage overrides the bucket's settings. A scheme that is set here stays even if the bucket's scheme changes.
 	Storage ReplicationConfig
 	Post    bool // the object was uploaded with an HTML form; for events
-	// Modified is the date of the version of another store that this is a copy of; zero: now.
+	// Modified is the original date, if the object is a copy from another store. The zero time means now.
 	Modified  time.Time
 	VersionID string // of that version; "": a new one
 	Protection

@@ -28,7 +28,7 @@ type blockList struct {
 	blocks    []*commonpb.Block
 	locations map[uint64]*ompb.Replicas // by container
 	renewal   *ompb.GetKey              // request that returns the list again, with new block tokens
-	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of keep
+	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
 }
 
 // size returns how many bytes the blocks have.

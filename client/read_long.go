@@ -1,4 +1,4 @@
-// What can change during a long read: containers move, block tokens expire, and the object is deleted.
+// This file handles what can change during a long read: containers move, tokens expire, and the object is deleted.
 
 package client
 
@@ -91,11 +91,12 @@ func (c *Client) renew(ctx context.Context, l *blockList) error {
 // minKeepPause is the shortest time between two KeepBlocks requests.
 const minKeepPause = 100 * time.Millisecond
 
-// firstKeep is the longest time before the first one. While space is short, om waits only seconds for it.
+// firstKeep is the longest delay before the first KeepBlocks request. While space is short, om deletes
+// freed blocks within seconds.
 const firstKeep = time.Second
 
-// KeepBlocks informs om until ctx ends that these blocks are still read, so that they stay if their object is deleted.
-// kept is the time for which om keeps them after each message. Two messages in a row may fail.
+// KeepBlocks periodically tells om, until ctx is done, that these blocks are still being read, so that they stay if
+// their object is deleted. kept is the time for which om keeps them after each message. Two messages in a row may fail.
 func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
 	pause := max(kept/3, minKeepPause)
 	for wait := min(pause, firstKeep); ticks.Sleep(ctx, wait); wait = pause {

@@ -139,8 +139,8 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	return nil, nil
 }
 
-// enough reports whether the shards that were read are enough; with expected, together with the answers that are
-// not late yet.
+// enough reports whether enough shards have been read to decode the range. If expected is set, pending
+// reads that are not late yet count too.
 func (s *shardRead) enough(expected bool) bool {
 	have := map[int]bool{}
 	for number, ch := range s.got {

@@ -21,7 +21,7 @@ import (
 // Invariant: every byte that it returns was verified against the checksum of the block. The checksums that
 // datanodes send only serve to leave out a damaged piece.
 type StripeReader struct {
-	// Background makes the reads give way to those of clients. Set it before the first read.
+	// Background gives the reads a lower priority than those of clients. Set it before the first read.
 	Background bool
 
 	c       *Client
@@ -48,7 +48,7 @@ func (c *Client) stripesOf(block *commonpb.Block, where *ompb.Replicas) *StripeR
 	return r
 }
 
-// readStripes is the round of a piece in an encoded container.
+// readStripes implements fetcher.round for an encoded container.
 func (f *fetcher) readStripes(ctx context.Context, p piece) (response, error) {
 	if f.stripes == nil {
 		f.stripes = f.c.stripesOf(p.block, p.replicas)
@@ -94,7 +94,7 @@ func (r *StripeReader) ReadAt(ctx context.Context, dst []byte, off uint64) error
 		r.block.GetId().GetContainer(), r.block.GetId().GetLocal())
 }
 
-// readCells fills dst from all cells with its bytes, in parallel.
+// readCells fills dst by reading, in parallel, all cells that overlap the range.
 func (r *StripeReader) readCells(ctx context.Context, holders []Holder, dst []byte, off uint64) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for len(dst) > 0 {
@@ -135,7 +135,8 @@ func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) sh
 	}
 }
 
-// readPiece returns n bytes of a holder's piece, if that has the length and matches the holder's checksums.
+// readPiece reads n bytes of a holder's piece. It fails unless the piece has the expected length and
+// the bytes match the holder's checksums.
 func (r *StripeReader) readPiece(ctx context.Context, h Holder, length, at uint64, n int, buf []byte) ([]byte, error) {
 	resp, payload, err := r.ask(ctx, h, at, n, buf)
 	if err != nil {
@@ -211,7 +212,8 @@ func (r *StripeReader) Describe(ctx context.Context) error {
 	return failure
 }
 
-// readFooter returns the end of a piece of this length, if that fits the length of the block.
+// readFooter returns the footer of a piece of this length. It fails if the block length in the footer
+// is inconsistent with the length of the piece.
 func (r *StripeReader) readFooter(ctx context.Context, h Holder, length uint64) ([]byte, error) {
 	footer, err := r.readPiece(ctx, h, length, length-stripe.Footer, stripe.Footer, nil)
 	if err != nil {

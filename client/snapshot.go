@@ -90,8 +90,8 @@ type Difference struct {
 	From, To *ObjectInfo // nil: the key does not exist in that state
 }
 
-// Diff calls f for the keys with a prefix that differ between two states of a bucket, in order. It ends with the
-// first error of f.
+// Diff calls f for the keys with a prefix that differ between two states of a bucket, in order. It stops at
+// the first error from f.
 func (c *Client) Diff(ctx context.Context, ref BucketRef, from, to Moment, prefix string,
 	f func(Difference) error) error {
 	for after, more := "", true; more; more = after != "" {
@@ -136,9 +136,9 @@ type ForkOptions struct {
 	Owners      []string      // the fork gets only the objects of these users; none: of all
 }
 
-// ForkBucket creates a bucket with the objects that source had at a moment, without copying their bytes. The fork
-// can be used at once. It gets the default encryption and the replication of source, but no other settings, and its
-// objects have no ACLs and no locks.
+// ForkBucket creates a bucket with the objects that source had at the point in time o.At, without copying
+// their bytes. The fork can be used at once. It gets the default encryption and the replication of source,
+// but no other settings, and its objects have no ACLs and no locks.
 func (c *Client) ForkBucket(ctx context.Context, source BucketRef, o ForkOptions) (Bucket, error) {
 	op := &ompb.ForkBucket{
 		Source: bucketRefTo(source), SourceExpectedOwner: o.SourceOwner, At: momentTo(o.At),

@@ -8,9 +8,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// UndoSettings gives the settings of a bucket the values that they had at a moment. Of the options, it uses At, Until,
-// By and Exact. Without At, it only lists who has changed settings, and with DeletedID, it only compares the two
-// buckets. No policy applies, so it is not for gateways.
+// UndoSettings restores the settings of a bucket to a point in time. It uses the options At, Until, By and
+// Exact. Without At, it only lists who has changed settings. With DeletedID, it only compares the bucket
+// with the deleted one. No policy is checked, so gateways must not offer this operation to clients.
 func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 	dryRun bool) (*ompb.SettingsUndo, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{
@@ -20,9 +20,9 @@ func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 	return resp.GetSettingsUndo(), err
 }
 
-// ChangedSettings returns the names of the settings that an undo of objects with these options leaves changed. With
-// DeletedID, they are those in which the two buckets differ. For a bucket that is filled again after its deletion, they
-// are all that have changed in its history.
+// ChangedSettings returns the names of the settings that an undo of objects with these options leaves
+// changed. With DeletedID, it returns the settings in which the two buckets differ. For an undeleted bucket
+// that is being refilled, it returns every setting that has changed in the bucket's history.
 func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptions) ([]string, error) {
 	if o.At.Emptied {
 		o.At = Moment{}
@@ -39,7 +39,7 @@ func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptio
 	return slices.Compact(names), err
 }
 
-// ReleaseOptions select changes of locks among those of the last day.
+// ReleaseOptions select which of the last day's lock changes to revert.
 type ReleaseOptions struct {
 	AccessKey string
 	User      string // in place of AccessKey; without either, the versions are only counted, by access key
@@ -48,8 +48,9 @@ type ReleaseOptions struct {
 	DryRun    bool
 }
 
-// ReleaseLocks takes back changes of the retentions and legal holds in a bucket, also in COMPLIANCE mode. It is not for
-// gateways. After an error, the result counts what was done before, and the call can be repeated.
+// ReleaseLocks reverts changes to the retentions and legal holds in a bucket, even in COMPLIANCE mode.
+// Gateways must not offer this operation to clients. After an error, the result counts what was done
+// before, and the call can be repeated.
 func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptions) (*ompb.ReleasedLocks, error) {
 	sum := &ompb.ReleasedLocks{}
 	for more := true; more; more = len(sum.Next) > 0 {

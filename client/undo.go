@@ -76,19 +76,20 @@ func (c *Client) ListAccidents(ctx context.Context, ref BucketRef, o UndoOptions
 // UndoOptions select what an undo brings back: the objects that were deleted or overwritten after At.
 type UndoOptions struct {
 	At            Moment
-	Until         Moment // only keys that were changed between At and this moment; zero: all
+	Until         Moment // only keys that were changed between At and Until; zero: all
 	Prefix        string
 	By            string // only the changes that this user has made last to each key; "": all
 	After         []byte // UndoPlan.Next of the previous page
 	Limit         int    // 0: 1000
 	ExpectedOwner string
-	// AcceptIncomplete plans with what is left, if versions of that moment may have been dropped.
+	// AcceptIncomplete lets the undo restore what is left, even if some versions of the state At may be gone.
 	AcceptIncomplete bool
 	ShortLived       bool // also bring back lock files and temporary keys
-	// Exact also deletes the keys that were created after At, and cuts off appends. If versions of the moment were
-	// evicted or purged, it deletes only what By has uploaded. It is refused if the moment has left the undo window.
+	// Exact also deletes the keys that were created after At, and cuts off appends. If versions of
+	// that state were evicted or purged, it deletes only what By has uploaded. An exact undo is
+	// refused if At is outside the undo window.
 	Exact bool
-	// DeletedID is the id of a deleted bucket with the same owner, from which the missing keys get their objects.
+	// DeletedID names a deleted bucket with the same owner. Missing keys are restored from that bucket's history.
 	DeletedID uint64
 	// ByAdministrator lets the steps exceed quotas, and use the reserve of om's disk.
 	ByAdministrator bool
@@ -100,13 +101,13 @@ type UndoPlan struct {
 	Next       []byte    // empty on the last page
 	Incomplete bool      // see UndoOptions.AcceptIncomplete
 	ShortLived KeySample // left out, see UndoOptions.ShortLived
-	Newer      KeySample // were overwritten, but stay because they were created after the moment
-	Taken      KeySample // with DeletedID: stay away, because the new bucket has other objects under these keys
+	Newer      KeySample // were overwritten, but stay because they were created after At
+	Taken      KeySample // with DeletedID: not restored, because the new bucket has other objects under these keys
 	Shared     KeySample // with By: that user and another one have changed them, and the change of the other stays
-	Relabelled KeySample // keep tags or an ACL from after the moment; without Exact, only restored keys are counted
+	Relabelled KeySample // keep tags or an ACL from after At; without Exact, only restored keys are counted
 
-	LostVersions  bool   // noncurrent versions of the moment may have been evicted from the history
-	LostDeletions bool   // with Exact: so were deletions that the targets of replication may have missed
+	LostVersions  bool   // noncurrent versions that existed at At may have been evicted from the history
+	LostDeletions bool   // with Exact: deletions that replication targets may have missed were evicted
 	At, Until     Moment // those of the options, as raft indexes
 }
 
@@ -186,14 +187,15 @@ type Restored struct {
 	// Errs holds the result of each step that was tried: nil, ozerr.PreconditionFailed if the key has changed since
 	// the plan, ozerr.QuotaExceeded, or ozerr.HistoryExpired.
 	Errs []error
-	// The steps were carried out between these moments. An exact undo with them as At and Until, and with
-	// this user as By, takes the steps back.
+	// The steps were carried out between Before and After, by the user By. An exact undo with these values
+	// as At, Until and By reverses the steps.
 	Before, After Moment
 	By            string
 }
 
-// Restore carries out up to 1000 steps of a plan, in order. After an error, the result contains the steps that were
-// carried out before it. If a client has written a key since the plan, its deleted version returns below that write.
+// Restore carries out up to 1000 steps of a plan, in order. After an error, the result contains the
+// steps that were carried out before it. If a client has written a key since the plan, the key's
+// deleted version is restored as a noncurrent version.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
 	done, err := c.restore(ctx, ref, steps, expectedOwner)
 	var below []UndoStep
@@ -294,8 +296,8 @@ func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner st
 	return all, nil
 }
 
-// UndeleteBucket brings back a deleted bucket with its settings and its history, under another name unless that is
-// "". The bucket is empty; an undo to its History.Full brings the objects back.
+// UndeleteBucket brings back a deleted bucket with its settings and its history, and renames it unless name
+// is "". The bucket is empty; an undo to its History.Full brings the objects back.
 func (c *Client) UndeleteBucket(ctx context.Context, id uint64, name string) (Bucket, error) {
 	op := &ompb.UndeleteBucket{Id: id, Name: name}
 	resp, err := c.submitOnce(ctx, ompb.New(op))

@@ -17,9 +17,9 @@ type ReplicaCheck struct {
 	Err              error  // nil if the replica is valid
 }
 
-// VerifyReplicas reads every replica of an object and compares it with the checksums. Bad replicas are reported
-// to om, which replaces them. The object must come from GetObject. Of a block in an encoded container, each piece
-// is compared with the one that follows from the block.
+// VerifyReplicas reads every replica of an object and compares it with the checksums. Bad replicas are
+// reported to om, which replaces them. The object must come from GetObject. In an encoded container, each
+// stored piece is compared with the piece computed from the block.
 func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, error) {
 	var all []ReplicaCheck
 	for _, b := range o.blocks.blocks {

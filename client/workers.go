@@ -21,7 +21,7 @@ func (c *Client) work(call func()) {
 	}
 }
 
-// nextCall waits for another call. It returns nil if enough goroutines wait, or if the client ends.
+// nextCall waits for another call. It returns nil if enough goroutines wait, or if the client is closed.
 func (c *Client) nextCall() func() {
 	defer c.idle.Add(-1)
 	if c.idle.Add(1) > maxIdle {

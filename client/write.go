@@ -29,7 +29,7 @@ func (c *Client) kindOf(ctx context.Context, ref BucketRef, o PutOptions) (block
 func (c *Client) store(ctx context.Context, kind blockKind, body io.Reader,
 	o PutOptions) ([]*commonpb.Block, uint64, Digests, error) {
 	if o.Finish == nil {
-		// hides a SharedReader: without Finish, its check of the bytes would be ignored
+		// Hide the SharedReader interface, because only Finish could report the result of its check of the bytes.
 		body = struct{ io.Reader }{body}
 	}
 	blocks, size, err := c.writeBody(ctx, kind, body)
@@ -179,9 +179,9 @@ func (w *writer) next(b *openBlock) (n int, commit bool) {
 	return n, n == room || (w.last && n == w.bytes) || n < b.stripeSize() // only a last stripe can be short
 }
 
-// write appends n of the waiting bytes to b on all its datanodes. It succeeds if enough of them acknowledge it.
-// Then b continues on these, and failed is the number of the others. Without bytes, it commits what b has, even if
-// datanodes have received more.
+// write appends n of the waiting bytes to b on all its datanodes. It succeeds if enough of them acknowledge
+// it. The block then continues on those datanodes, and failed counts the others. If n is 0, write commits b
+// at its acknowledged length, even if datanodes have received more.
 func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error) {
 	prepare := w.copies
 	if b.striped() {
@@ -216,7 +216,7 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	return len(lost), nil
 }
 
-// copies returns the write of n waiting bytes to the replicas of b, and adds them to its checksum.
+// copies prepares the write of n waiting bytes to the replicas of b, and updates the checksum of b.
 func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
 	out, data := outgoing{free: func() {}}, []byte(nil)
 	if n > 0 {
@@ -228,7 +228,7 @@ func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
 	return out, nil
 }
 
-// request returns the request that stores data at an offset, and adds them to the checksum of the bytes before.
+// request returns the request that stores data at an offset, and extends the running checksum crc by data.
 func (w *writer) request(b *openBlock, off uint64, crc *uint32, data []byte, commit bool) *dnpb.WriteRequest {
 	req := &dnpb.WriteRequest{
 		Block: b.id, Offset: off, Crc32C: crc32c.Sum(data), Token: b.token,
@@ -240,8 +240,8 @@ func (w *writer) request(b *openBlock, off uint64, crc *uint32, data []byte, com
 	return req
 }
 
-// abandon gives up the open block, if there is one. Datanodes forget a block that was never committed. Any other
-// is given back, so that it does not take space until its container is fenced.
+// abandon gives up the open block, if there is one. Datanodes forget a block that was never committed. A block that may
+// have been committed is released through om, so that it does not take space until its container is fenced.
 func (w *writer) abandon() {
 	if b := w.cur; b != nil && b.commitSent {
 		w.c.release([]*commonpb.Block{{Id: b.id, BlockLength: b.off}})

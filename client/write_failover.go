@@ -1,4 +1,4 @@
-// How a write continues in another block after a datanode has failed or a container has closed.
+// This file continues a write in another block after a datanode has failed or a container has closed.
 
 package client
 
@@ -26,9 +26,8 @@ var errLeaseClosed = errors.New("the container has closed")
 // to stop.
 var errNodeStopping = errors.New("a datanode is stopping")
 
-// place writes the next of the waiting bytes to the current block, and returns how many that
-// were. If the block fails, place truncates it at its last acknowledged length, and writes the bytes
-// to another block.
+// place writes some of the waiting bytes to the current block, and returns their number. If the block
+// fails, place truncates it at its last acknowledged length, and writes the bytes to another block.
 func (w *writer) place() (int, error) {
 	var failure error
 	begun, closed := time.Now(), 0
@@ -62,10 +61,11 @@ func (w *writer) place() (int, error) {
 		}
 		failure = err
 		wasted += min(time.Since(attempt), w.c.cfg.WriteTimeout+overtime)
-		// A block cannot be cut short if too many datanodes have committed all of it. The full ones must follow.
+		// If too many datanodes have committed the whole block, it can no longer be truncated. The
+		// write must then be retried until the full datanodes accept it too.
 		mustFinish := commit && w.cur.off > 0 && failed < w.cur.min
 		if errors.Is(err, ozerr.DiskFull) && (i > 0 || mustFinish) {
-			// om does not know it yet; then it makes room, or refuses.
+			// Wait until om learns that the disk is full. om then either frees space or refuses the write.
 			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
 				i-- // other writers may have taken the room that om has made
 			}
@@ -106,9 +106,9 @@ func (w *writer) interrupt() error {
 	return w.close()
 }
 
-// ensureRepair makes sure that a block which lacks a replica gets it. om compares replicas only after their container
-// has closed, which can take a week. So the container must be closing before the write is acknowledged. A report in the
-// background is not enough, because it is lost if om is unreachable or this process ends.
+// ensureRepair makes sure that a block which lacks a replica gets it. om compares replicas only after their
+// container has closed, which can take a week. So the container must be closing before the write is acknowledged.
+// A report in the background is not enough, because it is lost if om is unreachable or this process exits.
 func (c *Client) ensureRepair(ctx context.Context, b *openBlock) error {
 	key := replicaKey{container: b.id.GetContainer()}
 	isMissing := func(n *commonpb.Node) bool { return !slices.Contains(b.replicas, n) }
@@ -140,8 +140,8 @@ func stopping(lost []replicaError) bool {
 // failed, but not because it is full: then there may be no room to replace it. If full disks are the only reason,
 // the error is DiskFull, because a retry would not help soon.
 //
-// A block of stripes begins only if all its shards take the first one. om has a narrower scheme with the same parity
-// for the datanodes that work.
+// A striped block is begun only if all datanodes accept its first stripe. Otherwise om can offer a narrower
+// scheme with the same parity on the datanodes that work.
 func checkAcks(b *openBlock, acked int, lost []replicaError) error {
 	need, full := b.min, 0
 	if b.striped() && b.off == 0 {

@@ -1,4 +1,4 @@
-// What a writer with an unfinished block does while it waits for a slow body.
+// This file looks after an unfinished block while its writer waits for a slow body.
 
 package client
 
@@ -14,12 +14,12 @@ const (
 	// probeEvery is how often a waiting writer asks whether a datanode of its block is stopping. Such a datanode
 	// waits only some seconds for the commit.
 	probeEvery = time.Second
-	// slowStripe is how long a block waits for its next stripe. Then it ends, because a container that is closing
-	// drops a block after half a minute without a write.
+	// slowStripe is how long a block waits for its next stripe. After that, the block is committed, because
+	// a container that is closing drops a block after half a minute without a write.
 	slowStripe = 10 * time.Second
 )
 
-// idleAt returns when idle is due if nothing is written until then; zero: never.
+// idleAt returns when to call idle if nothing is written in the meantime. The zero time means never.
 func (w *writer) idleAt() time.Time {
 	if b := w.cur; b != nil && b.off > 0 {
 		return b.contacted.Add(probeEvery)
@@ -27,7 +27,7 @@ func (w *writer) idleAt() time.Time {
 	return time.Time{}
 }
 
-// idle ends the open block if it cannot wait any longer for its next bytes.
+// idle commits the open block if it cannot wait any longer for its next bytes.
 func (w *writer) idle() error {
 	if b := w.cur; (b.striped() && time.Since(b.written) >= slowStripe) || w.probe(b) {
 		return w.interrupt()

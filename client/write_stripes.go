@@ -25,8 +25,8 @@ func (l *lease) shardOf(node *commonpb.Node) uint32 {
 	return uint32(l.scheme.Shard(slices.Index(l.replicas, node)))
 }
 
-// waitsForStripe reports whether the waiting bytes stay until they fill a stripe. If there is no memory for that,
-// they are written at once. This ends the block early, but takes no more space.
+// waitsForStripe reports whether to keep buffering until the waiting bytes fill a stripe. If there is no
+// memory for that, the bytes are written at once. This ends the block early, but uses no extra disk space.
 func (w *writer) waitsForStripe() bool {
 	b := w.cur
 	if w.last || w.bytes >= min(b.stripeSize(), int(b.size-b.off)) ||
