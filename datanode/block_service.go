@@ -106,8 +106,8 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	return resp, err
 }
 
-// checkNode refuses a call for another datanode. A client may know an address that belonged
-// to another one, and om would not look here for the replica that it writes.
+// checkNode refuses a call for another datanode. A client may use an address that used to belong to another
+// datanode, and om would never look here for the replica that the client writes.
 func (s *Server) checkNode(node string) error {
 	if node != "" && node != s.ID() {
 		return ozerr.New(ozerr.WrongNode, "this is datanode %s, not %s", s.ID(), node)

@@ -88,7 +88,7 @@ func recognise(fsys vfs.FS, dirs []string, log zerolog.Logger) (*identity, error
 	return id, nil
 }
 
-// watch ends the process when another disk is mounted over a directory in use.
+// watch terminates the process when another disk is mounted over a directory in use.
 func (id *identity) watch() {
 	for dir, lock := range id.locks {
 		file, onDisk := lock.(*os.File)
@@ -151,8 +151,8 @@ func (id *identity) checkResponds(dir string, timeout time.Duration) error {
 	return err
 }
 
-// within returns the error of f, which uses the disk of dir, or another error after timeout. Then f
-// ends when the disk responds.
+// within runs f, which uses the disk of dir, and returns its error or a timeout error. After a timeout, f
+// keeps running until the disk responds.
 func within(timeout time.Duration, dir string, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

@@ -1,4 +1,4 @@
-// om's list of the blocks of a container, with which replicas and shards are compared.
+// This file fetches om's list of a container's blocks, with which replicas and shards are compared.
 
 package datanode
 
@@ -55,7 +55,7 @@ func fromList(b *ompb.ContainerBlock) wantedBlock {
 	return wantedBlock{store.Block{Local: b.GetLocal(), Length: b.GetLength(), CRC: b.GetCrc32C()}, b.GetHasCrc()}
 }
 
-// is reports whether b is the block, or as long as a shard's piece of it.
+// is reports whether the stored block b matches w. For a shard, only the length of the piece can be compared.
 func (w wantedBlock) is(b store.Block, in dnpb.Shard) bool {
 	if in != 0 {
 		return b.Length == stripe.PieceLength(ompb.SchemeOfShard(in), w.Length)
@@ -63,8 +63,8 @@ func (w wantedBlock) is(b store.Block, in dnpb.Shard) bool {
 	return w.Length == b.Length && (!w.hasCRC || w.CRC == b.CRC)
 }
 
-// stillUsed asks om again about blocks that were not found, because they may have been deleted since. It returns
-// the others, in order.
+// stillUsed asks om again about blocks that were not found, because they may have been deleted since. It
+// returns the blocks that are still in use, in order.
 func stillUsed(ctx context.Context, leader client.Submitter, id uint64, locals []uint64) (still []uint64, err error) {
 	for _, local := range slices.Sorted(slices.Values(locals)) {
 		page, err := listBlocksAtOM(ctx, leader, id, local-1, 1)
@@ -86,8 +86,9 @@ type lostError struct {
 
 func (e *lostError) Unwrap() error { return e.error }
 
-// usedButAbsent returns those blocks of a page of om's list that objects use, and that are absent here. page begins
-// behind after. om is asked about them again, because they may have been deleted since it created the page.
+// usedButAbsent returns those blocks of a page of om's list that objects use, and that are absent
+// here. page lists the ids above after. The page is fetched again to confirm the result, because
+// blocks may have been deleted in the meantime.
 func usedButAbsent(ctx context.Context, leader client.Submitter, id, after uint64, page *ompb.ContainerBlocks,
 	isAbsent func(*ompb.ContainerBlock) bool) (locals []uint64, err error) {
 	absent := map[uint64]bool{}
@@ -128,7 +129,7 @@ func (s *Server) storedBlocks(id store.LogID, after, last uint64) (map[uint64]st
 	return blocks, nil
 }
 
-// isMember reports whether this datanode's replica or shard is one of those of which the container consists.
+// isMember reports whether om lists this datanode's replica or shard as a member of the container.
 func (s *Server) isMember(c *ompb.ContainerInfo, shard dnpb.Shard) bool {
 	i := slices.Index(c.GetNodes(), s.id.node)
 	return i >= 0 && c.Stripes().Shard(i) == shard

@@ -9,7 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// probe answers "dn.Probe". It looks at the disks, and returns when the leader has all that this datanode knows.
+// probe answers "dn.Probe". It checks the disks, and returns once the leader has received an up-to-date heartbeat.
 func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
 	if err := s.checkNode(req.GetNode()); err != nil {
 		return nil, err

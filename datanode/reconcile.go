@@ -185,7 +185,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 		own, here := stored[b.GetLocal()]
 		delete(stored, b.GetLocal())
 		if b.GetFreed() {
-			// It may still be read: om orders its deletion after the grace period.
+			// A freed block may still have readers. om orders its deletion after the grace period.
 			switch {
 			case converts && !here: // what the container has now will not be kept
 				g.Go(func() error { return r.copyUnlisted(gctx, fromList(b), nil) })
@@ -247,7 +247,8 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 	return nil
 }
 
-// keepRemains records that a block cannot be made whole. A new log gets what the old one has of the block.
+// keepRemains records that a block cannot be fully repaired. If a new log is being written, the
+// remains of the block are copied from the old log.
 //
 // Invariant: a unit of a listed block that could be read here before a repair can be read after it.
 func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) error {
@@ -307,7 +308,7 @@ func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page
 	return slices.SortedFunc(maps.Values(all), func(a, b wantedBlock) int { return cmp.Compare(a.Local, b.Local) }), nil
 }
 
-// unlisted returns what a replica or a shard says about a block.
+// unlisted describes a block that om does not list. A shard reveals only the block's id, not its length or checksum.
 func unlisted(b store.Block, in dnpb.Shard) wantedBlock {
 	if in != 0 {
 		return wantedBlock{Block: store.Block{Local: b.Local}}
@@ -316,7 +317,7 @@ func unlisted(b store.Block, in dnpb.Shard) wantedBlock {
 }
 
 // hasShards reports whether the order writes or reads shards. Then no source may be skipped for a block that om does
-// not list yet: once it is committed, the others may have too few pieces, or be gone after a conversion.
+// not list yet: once the block is committed, the other sources may have too few pieces, or be gone after a conversion.
 func (r *reconcile) hasShards() bool {
 	return r.shard != 0 || slices.ContainsFunc(r.order.GetSourceShards(), func(s uint32) bool { return s != 0 })
 }

@@ -1,4 +1,4 @@
-// Getting a block or a piece of it from other datanodes, for a reconciliation.
+// This file fetches blocks from other datanodes for a reconciliation.
 
 package datanode
 
@@ -31,8 +31,9 @@ type blockSource interface {
 	ReadAt(ctx context.Context, dst []byte, off uint64) error
 }
 
-// fetch puts a block together from the good units of the replicas, or else of the shards of a scheme. With here, the
-// damaged block of this datanode is one of them. If all fail, fetch prefers an error that may not occur again.
+// fetch assembles a block from the intact units of its replicas or, failing that, from its shards. If
+// here is set, this datanode's damaged copy is one of the sources. If all sources fail, fetch returns
+// a transient error in preference to a permanent one.
 func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool) error {
 	var best error
 	done := func(err error) bool {
@@ -97,7 +98,7 @@ func (r *reconcile) sources(withOwn bool) (replicas []*commonpb.Node, shards map
 	return append(replicas, slow...), shards
 }
 
-// sourceShard returns what the source with an index has.
+// sourceShard returns the shard that source i holds, or 0 for a replica.
 func (r *reconcile) sourceShard(i int) dnpb.Shard {
 	if shards := r.order.GetSourceShards(); i < len(shards) {
 		return dnpb.Shard(shards[i])
@@ -111,7 +112,7 @@ func (r *reconcile) demote(node string, slow bool) {
 	r.slow[node] = slow
 }
 
-// put stores a block, or the shard's piece of it. b is complete once src has returned its checksums.
+// put stores a block, or the shard's piece of it. src.Sums fills in any fields of b that are still unknown.
 func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) error {
 	sums, err := src.Sums(ctx)
 	if err != nil {

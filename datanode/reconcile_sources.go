@@ -1,4 +1,4 @@
-// Copies that are damaged in different places complete each other.
+// This file combines copies that are damaged in different places into one intact block.
 
 package datanode
 
@@ -79,7 +79,8 @@ func (a *replicasReader) ReadAt(ctx context.Context, dst []byte, off uint64) err
 	return nil
 }
 
-// readFromOne fills dst from the first replica that can do so. It prefers an error that may not occur again.
+// readFromOne fills dst from the first replica that can do so. If all replicas fail, it returns a
+// transient error in preference to a permanent one.
 func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64) (best error) {
 	for i, s := range a.replicas {
 		var err error

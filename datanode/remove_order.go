@@ -10,10 +10,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// remove carries out a DeleteContainer order, unless the replica or the shard is needed. The order may
-// come from a deposed leader, or have waited for a long time, and the log may have joined the container
-// since. So om is asked first. And a log that a later order was to repair may be about to join. Order ids
-// increase, also from leader to leader.
+// remove carries out a DeleteContainer order, unless the replica or shard is still needed. The order may
+// come from a deposed leader or may have waited for a long time, so remove first asks om whether the
+// replica has become a member since. It also refuses if a later order repairs the replica, which may then
+// be about to become a member. Order ids keep increasing across leaders.
 func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error {
 	c, err := o.beforeRemoval(ctx, id.Container)
 	if err != nil {

@@ -45,8 +45,8 @@ const (
 	scrubRetry = time.Hour   // after a failed pass
 )
 
-// scrub verifies one disk again and again. One pass begins in each interval, and is fast
-// enough to end in it if clients leave it the time.
+// scrub verifies one disk repeatedly. One pass begins in each interval, at a rate that lets it finish
+// within the interval unless clients keep the disk busy.
 func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 	period := s.cfg.ScrubInterval
 	wait := time.Duration(0)
@@ -98,7 +98,7 @@ func (s *Server) checkDisks(ctx context.Context) {
 	}
 }
 
-// watchDisks isolates hanging disks, and ends the datanode when too many disks have failed.
+// watchDisks isolates hanging disks, and reports the datanode as failed when too many disks have failed.
 func (s *Server) watchDisks(ctx context.Context) {
 	for now := range ticks.Every(ctx, min(hangCheckTick, s.cfg.DiskCheck.Timeout/4+1)) {
 		s.set.IsolateHanging(now)

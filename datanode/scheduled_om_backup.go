@@ -28,11 +28,11 @@ const (
 	backupChecked = 24 * time.Hour
 	// longestBackOff limits the pause after a base that has failed.
 	longestBackOff = time.Hour
-	// lateBackup is after how many intervals without a current backup om is informed.
+	// lateBackup is the number of intervals without a successful backup after which om is told.
 	lateBackup = 3
 )
 
-// backupAge knows since when this datanode has had no current backup.
+// backupAge tracks the age of this datanode's backup of om's metadata.
 type backupAge struct {
 	mu      sync.Mutex
 	current time.Time     // when the last attempt succeeded
@@ -55,8 +55,9 @@ func (a *backupAge) late() time.Duration {
 	return 0
 }
 
-// keepBackups copies the changes of om's metadata to this datanode at each interval, so that a cluster that has lost
-// every om can be restored from its datanodes. A new base can take hours, so the old one is continued meanwhile.
+// keepBackups copies the changes of om's metadata to this datanode at each interval, so that a cluster
+// that has lost every om can be restored from its datanodes. Copying a new base (a full export) can
+// take hours, so changes are still added to the old base meanwhile.
 func (s *Server) keepBackups(ctx context.Context) {
 	pause := s.cfg.OMBackup - s.cfg.OMBackup/sharedBackup
 	s.backup.set(time.Now(), pause)
@@ -125,8 +126,8 @@ func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error)
 	}
 }
 
-// copyChanges continues the newest base up to what om had acknowledged at the call, and reports whether a new base is
-// due. It does nothing if other datanodes keep the backups, for example because no disk has room here.
+// copyChanges adds to the newest base all changes that om had acknowledged before the call, and reports whether a
+// new base is due. It does nothing if other datanodes keep the backups, for example because no disk has room here.
 func (s *Server) copyChanges(ctx context.Context) (long bool, err error) {
 	dir := s.backupsDir()
 	if dir == "" {

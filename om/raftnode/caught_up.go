@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderCommits holds the commit indexes that leaders have sent to this process. raft itself tells a follower's commit
-// index only as far as the follower's log reaches.
+// leaderCommits holds the commit indexes that leaders have sent to this process. raft's own commit index is
+// of no use here, because on a follower it never exceeds the end of the local log.
 type leaderCommits struct {
 	first, highest atomic.Uint64 // 0: none yet
 }
@@ -33,7 +33,8 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 // CaughtUp returns nil if this follower has a vote, has every entry that was committed when it started, and is at most
 // promoteLag entries behind now. Then the group can do without another member.
 //
-// The log is compared before the vote: a node that has lost its disk copies old memberships too, in which it voted.
+// The log is checked before the vote, because a node that has lost its disk replays old memberships in
+// which it was a voter.
 func (n *Node) CaughtUp() error {
 	first, highest := n.trans.commits.first.Load(), n.trans.commits.highest.Load()
 	switch {

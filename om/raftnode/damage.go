@@ -37,9 +37,9 @@ func damage(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// recoverFaults calls read and turns panics into ErrDamaged. bbolt and raft-wal panic on
-// invalid bytes, and access to a mapped file that was truncated raises SIGBUS, which would
-// otherwise end the process at every start. Files that read has opened stay open then.
+// recoverFaults calls read and turns panics into ErrDamaged. bbolt and raft-wal panic on invalid bytes, and
+// access to a mapped file that was truncated raises SIGBUS, which would otherwise crash the process at
+// every start. Files that read has opened stay open then.
 func recoverFaults(read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -50,8 +50,8 @@ func recoverFaults(read func() error) (err error) {
 	return read()
 }
 
-// isEnvironmentError reports whether the text of err contains that of a system error which is
-// no sign of damage. badger, raft and raft-wal keep only the text.
+// isEnvironmentError reports whether err is a system error that does not indicate damaged data. It searches
+// the message, because badger, raft and raft-wal do not wrap errors.
 func isEnvironmentError(err error) bool {
 	text := err.Error()
 	return slices.ContainsFunc([]syscall.Errno{

@@ -22,9 +22,9 @@ var ErrDiverged = errors.New("the metadata of this om differs from that of the o
 
 // wentBack is the reason for ErrDiverged if this node has applied changes that the other nodes do not have.
 //
-// Raft rules this out as long as every node keeps what it has acknowledged. But a majority can be put back to older
-// copies of its disks while another node is off. Both histories then have entries with the same indexes. Their
-// terms differ, because a group that starts again begins with a term of its own (newTerm).
+// Raft rules this out as long as every node keeps what it has acknowledged. But a majority can be rolled back to
+// older copies of its disks while another node is off. Both histories then have entries with the same indexes.
+// Their terms differ, because a group that starts again begins with a term of its own (newTerm).
 const wentBack = "they went back to older metadata and have gone on from it, so changes that only this om has are lost"
 
 // These files contain the reason why the state beside them must not be used until it is recovered.
@@ -87,8 +87,8 @@ func (n *Node) refused() error {
 	return nil
 }
 
-// contradicts reports whether a request of the leader shows that its log contains entries that differ from those this
-// node has applied. If so, it answers the request with an error, and the node must end.
+// contradicts reports whether a request of the leader shows that its log contains entries that differ from
+// those this node has applied. If so, it answers the request with an error, and the node must exit.
 func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	why := t.node.compareLogs(rpc.Command)
 	if why == "" {
@@ -102,7 +102,7 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	return true
 }
 
-// Diverge ends the process with ErrDiverged and this reason. Open then fails in the same way.
+// Diverge terminates the process with ErrDiverged and this reason. Open then fails in the same way.
 func (n *Node) Diverge(why string) {
 	err := atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, divergedFile), []byte(why), atomicfile.Sync)
 	n.cfg.Diverged(errors.Join(fmt.Errorf("%w (%s)", ErrDiverged, why), err))

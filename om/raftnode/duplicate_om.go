@@ -7,8 +7,8 @@ import (
 )
 
 // Twin returns the address of another node with the id and the cluster of this one, "" if it finds none. If all
-// machines were copied and got new addresses, the log still contains those of the originals. The copy of a node would
-// reach the other originals there, and take the place of its own.
+// machines were copied and got new addresses, the log still contains those of the originals. A cloned node would
+// contact the original group at those addresses, and take the place of the node that it was cloned from.
 func (n *Node) Twin() (address string) {
 	var members raft.Configuration
 	if n.fsm.view(func(tx *table.Txn) error { members, _ = configuration(tx); return nil }) != nil {
@@ -20,7 +20,7 @@ func (n *Node) Twin() (address string) {
 		if !ok || string(s.ID) != n.cfg.ID || s.Address == "" || string(s.Address) == own {
 			continue
 		}
-		// The request has no sender, so it changes nothing there, and no response to term 0 counts.
+		// The request has no sender and term 0, so it has no effect on the receiver.
 		var resp raft.RequestPreVoteResponse
 		req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 		if inner.RequestPreVote(s.ID, s.Address, req, &resp) != nil || string(resp.ID) != n.cfg.ID {

@@ -121,7 +121,7 @@ func (f *fsm) view(read func(*table.Txn) error) error {
 		return err
 	}
 	// The error of read may only be a result of this one, such as "not found".
-	if f.db.Err() != nil { // this om ends, and the next one can answer
+	if f.db.Err() != nil { // this om is exiting, and the next one can answer
 		return ozerr.Wrap(ozerr.Unavailable, tx.Err(), "read the table")
 	}
 	return ozerr.Wrap(ozerr.Internal, tx.Err(), "read the table")

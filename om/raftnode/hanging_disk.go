@@ -9,10 +9,10 @@ import (
 
 const stallTick = 250 * time.Millisecond
 
-// stallLoop watches the log's writes. raft's main loop waits for them, so a leader whose disk
-// hangs cannot step down. Its transport is muted instead, and the peers elect another leader.
-// If the write ends, the node continues as a follower, otherwise the process ends. A node
-// without peers only logs the problem.
+// stallLoop watches the log's writes. raft's main loop waits for them, so a leader whose disk hangs cannot
+// step down. Its transport is muted instead, and the peers elect another leader. If the write completes,
+// the node continues as a follower. Otherwise the process exits. A node without peers only logs the
+// problem.
 func (n *Node) stallLoop() {
 	if n.cfg.StallLimit <= 0 || n.cfg.Journal != nil { // a journal watches its own disks
 		return

@@ -48,7 +48,7 @@ func NotedIdentity(dir string) (i Identity) {
 	return i
 }
 
-// ForgetIdentity removes the note, so that a directory without state can start or join any cluster.
+// ForgetIdentity removes the identityFile, so that a directory without state can start or join any cluster.
 func ForgetIdentity(dir string) error {
 	if err := os.Remove(filepath.Join(dir, identityFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -62,7 +62,8 @@ func (n *Node) Identity() Identity {
 	return Identity{Cluster: cluster, Recovery: n.fsm.recovery.Load()}
 }
 
-// rememberIdentity uses the note while the table is behind it, as it is after the node has joined a group.
+// rememberIdentity takes the identity from the identityFile if the table does not have it yet, as
+// happens after the node has joined a group.
 func (n *Node) rememberIdentity() {
 	noted := NotedIdentity(n.cfg.Dir)
 	if noted.Cluster != "" {
@@ -73,7 +74,7 @@ func (n *Node) rememberIdentity() {
 	}
 }
 
-// noteIdentity writes the identity if it is known and not yet in the note.
+// noteIdentity writes the identity if it is known and not yet in the identityFile.
 func (n *Node) noteIdentity() error {
 	if i := n.Identity(); i.Cluster != "" && i != NotedIdentity(n.cfg.Dir) {
 		return NoteIdentity(n.cfg.Dir, i)

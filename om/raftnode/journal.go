@@ -125,8 +125,8 @@ func (n *Node) openJournal() (m storedState, err error) {
 	return n.readState()
 }
 
-// openCache opens the table. If that is older than the base, it is built from the base, or else from the
-// previous one.
+// openCache opens the table. If the table is older than the journal's base, it is rebuilt from that base
+// or, if that fails, from the previous base.
 func (n *Node) openCache(base uint64) (err error) {
 	dir, opts := filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions()
 	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil || n.fsm.applied.get() >= base {
@@ -184,7 +184,7 @@ func journalEntries(journal Journal, index uint64) (found []*raft.Log, err error
 	return found, nil
 }
 
-// replay applies entries without raft, which would keep its own entries from the fsm.
+// replay applies entries without raft. Like raft, it skips the entry types that are internal to raft.
 func (f *fsm) replay(logs []*raft.Log) {
 	var own []*raft.Log
 	for _, l := range logs {

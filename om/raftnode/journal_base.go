@@ -26,9 +26,9 @@ func (n *Node) baseLoop() {
 	}
 }
 
-// writeBase exports the table to a journal, while further entries are applied. The last part completes the base, and
-// the journal then drops older files. So two things come first. Export compares the rows with their sum. And the table
-// is made durable, so that a crash does not set it back before the base.
+// writeBase exports the table to a journal, while further entries are applied. The last part completes the base,
+// and the journal then drops older files. Before that part is written, Export therefore verifies the rows against
+// their checksum, and the table is made durable, so that a crash cannot leave it older than the base.
 func (f *fsm) writeBase(ctx context.Context, journal Journal) error {
 	return f.view(func(tx *table.Txn) error {
 		w := &baseWriter{ctx: ctx, journal: journal, index: tx.Index()}
@@ -42,7 +42,7 @@ func (f *fsm) writeBase(ctx context.Context, journal Journal) error {
 	})
 }
 
-// baseWriter cuts an export into parts. It keeps the last one.
+// baseWriter cuts an export into parts. The last part stays in rest, for the caller to write.
 type baseWriter struct {
 	ctx     context.Context
 	journal Journal

@@ -50,7 +50,7 @@ func TestFailedCheckpointEndsANodeWithAJournal(t *testing.T) {
 	}
 }
 
-// The rest is tested with real journals, in package local.
+// The rest is tested with real journals, in package standalone.
 func TestTruncatedRecordIsRefused(t *testing.T) {
 	j := &records{}
 	entry := &raft.Log{Index: 300, Term: 1 << 50, Type: raft.LogConfiguration, Data: []byte("members")}

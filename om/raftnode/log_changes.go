@@ -37,7 +37,7 @@ func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last,
 	return n.ChangesUpTo(reader, index, term, applied, appliedTerm)
 }
 
-// ChangesUpTo is like Changes, but ends with an entry that has been applied.
+// ChangesUpTo is like Changes, but stops at the given entry, which must have been applied.
 func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint64) (
 	changes []byte, last, lastTerm uint64, err error) {
 	logs := []*raft.Log{{Index: applied, Term: appliedTerm}}

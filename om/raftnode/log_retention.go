@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// keptShare: every node keeps a log of a quarter of its table's size. So whoever needs the whole table, because
-	// the entries that it lacks are gone, gets at most four times as many bytes as it has missed.
+	// Every node keeps a log of 1/keptShare of its table's size. A member that is too far behind for the log, and
+	// needs the whole table, therefore receives at most keptShare times as many bytes as it has missed.
 	keptShare = 4
 	// For a member that answers, the log may grow to the size of the table, or to catchUpBytes if that is more.
 	catchUpBytes = 1 << 30
@@ -28,7 +28,7 @@ const (
 	answerValid = 10 * time.Second
 )
 
-// followers knows where the logs of the members that answer this leader end, and the backups that it continues.
+// followers tracks the last log index of each responsive member, and of each backup that reads this node's log.
 type followers struct {
 	answers sync.Map // by raft.ServerID: answer
 }
@@ -47,7 +47,7 @@ func (f *followers) note(id raft.ServerID, resp *raft.AppendEntriesResponse, err
 	f.keep(id, resp.LastLog, answerValid)
 }
 
-// keep has the log kept from an index on, for some time.
+// keep retains the log from the index last on, for the duration valid.
 func (f *followers) keep(id raft.ServerID, last uint64, valid time.Duration) {
 	f.answers.Store(id, answer{last: last, until: time.Now().Add(valid)})
 }
@@ -63,8 +63,9 @@ func (f *followers) answering() map[raft.ServerID]uint64 {
 	return ends
 }
 
-// trimLog deletes the entries that are no longer needed. raft never does, because it knows only a fixed number: a
-// member would lack entries again after each snapshot whose installation takes longer than writing that many.
+// trimLog deletes the entries that are no longer needed. raft's own trimming is disabled, because it
+// keeps a fixed number of entries. If more entries than that were written during the installation of a
+// snapshot, the member would need another snapshot, again and again.
 //
 // Invariant: only entries up to the checkpoint are deleted, and never the last one. An empty log would not show whether
 // an exported snapshot is too old.

@@ -15,10 +15,10 @@ import (
 // finishRotation completes a rotation of the log that a crash or a full disk has interrupted. It must run before the
 // log is opened.
 //
-// raft-wal seals a full segment in the same write as its last entries, and only later records the next segment in its
-// metadata. If the process ends in between, raft-wal 0.4.1 opens the sealed segment as the tail, and refuses every
-// append from then on. The sealed entries may have been acknowledged, so the segment cannot be cut back. Instead, this
-// records the next segment, whose file raft-wal creates when it finds it missing.
+// raft-wal seals a full segment in the same write as its last entries, and only later records the next segment in
+// its metadata. If the process exits in between, raft-wal 0.4.1 opens the sealed segment as the tail, and refuses
+// every append from then on. The sealed entries may have been acknowledged, so the segment cannot be cut back.
+// Instead, this records the next segment, whose file raft-wal creates when it finds it missing.
 func finishRotation(dir string, meta types.MetaStore) error {
 	state, err := meta.Load(dir)
 	if err != nil || len(state.Segments) == 0 {

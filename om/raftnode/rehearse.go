@@ -8,7 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// rehearsedCost is the cost from which a request of a client is rehearsed. For a PUT it would only double the work.
+// rehearsedCost is the minimum cost at which a client's request is rehearsed. Rehearsing a PUT would
+// only double the work.
 const rehearsedCost = 16
 
 // rehearse applies a large or internal request in the caller's goroutine, and throws away what it writes. Then the rows

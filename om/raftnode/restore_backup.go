@@ -17,8 +17,8 @@ import (
 // BuildingDir is the subdirectory in which Restore works.
 const BuildingDir = "restoring"
 
-// CheckNotRestoring returns an error if a restore into dir has not got to its end. An om would take the directory for
-// that of a new, empty store.
+// CheckNotRestoring returns an error if a restore into dir has not finished. An om would mistake the
+// directory for that of a new, empty store.
 func CheckNotRestoring(dir string) error {
 	_, begun := os.Lstat(filepath.Join(dir, BuildingDir))
 	if _, ended := os.Lstat(filepath.Join(dir, "table")); begun == nil && ended != nil {

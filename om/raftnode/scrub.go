@@ -15,12 +15,14 @@ import (
 const (
 	// scrubRest: after reading for some time, the scrub rests nine times as long, so it takes a tenth of the disk.
 	scrubRest = 9
-	// startRest is that for the first pass over a table that Open has not verified.
+	// startRest replaces scrubRest for a requested scrub, and for the first pass over a table that
+	// Open has not verified.
 	startRest = 1
 )
 
-// scrubLoop completes the verification of Open, and then verifies the table and the log every ScrubPeriod. Damage ends
-// the process, while the journal or the other oms can still replace what is damaged. The next Open says what to do.
+// scrubLoop completes the verification of Open, and then verifies the table and the log every
+// ScrubPeriod. Damage terminates the process, while the journal or the other oms can still replace
+// what is damaged. The next Open says what to do.
 func (n *Node) scrubLoop() {
 	if n.cfg.ScrubPeriod <= 0 {
 		return
@@ -34,13 +36,13 @@ func (n *Node) scrubLoop() {
 	}
 }
 
-// isFatal reports whether an error of scrub ends the process.
+// isFatal reports whether an error of scrub terminates the process.
 func (n *Node) isFatal(err error) bool {
 	return errors.Is(err, table.ErrCorrupt) || (errors.Is(err, ErrCorruptLog) && !n.hasOnlyCopy())
 }
 
-// hasOnlyCopy reports whether nothing could replace the state. Such an om goes on as long as its table works, because
-// a backup is possible only while the process lasts.
+// hasOnlyCopy reports whether nothing could replace the state. Such an om keeps running as long as its
+// table works, because a backup is possible only while the process runs.
 func (n *Node) hasOnlyCopy() bool { return n.cfg.Journal == nil && len(n.cfg.Peers) <= 1 }
 
 func (n *Node) rewrittenTables() (count uint64) {
@@ -57,8 +59,9 @@ func (n *Node) evictLog() {
 	}
 }
 
-// Scrub verifies the files of the table, the log and the Journal now, in half of the disk's time. Damage of the table
-// or of needed entries ends the process, but see hasOnlyCopy. Scrub returns other damage, as a NOTE if it is repaired.
+// Scrub verifies the files of the table, the log and the Journal now, using at most half of the disk's
+// time for the table and the log. Damage to the table or to needed entries terminates the process (but
+// see hasOnlyCopy). Other damage is returned, with the severity NOTE if it was repaired.
 func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	add := func(severity ompb.Finding_Severity, text string) {
 		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})

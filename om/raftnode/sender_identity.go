@@ -105,7 +105,7 @@ func (n *Node) addresses(c *contact, id raft.ServerID, logged raft.ServerAddress
 	return known
 }
 
-// failed selects the next address of a member, unless another one than target is already in use.
+// failed switches to a member's next address after a call to target has failed, unless that has already happened.
 func (n *Node) failed(id raft.ServerID, logged, target raft.ServerAddress) {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()

@@ -27,8 +27,8 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return &u.meta, u, nil
 }
 
-// unexported is a snapshot that has no content yet. raft does not tell Open for whom it is, and asks again and again
-// for a member that is off. So the transport calls export, once it knows that the member answers.
+// unexported is a snapshot that has no content yet. raft does not tell Open which member the snapshot is for, and keeps
+// asking on behalf of a member that is down. So the transport calls export, once it knows that the member answers.
 type unexported struct {
 	io.ReadCloser
 	store *snapshots

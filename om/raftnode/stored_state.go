@@ -104,7 +104,7 @@ func (s *snapshots) check(applied, newest uint64) error {
 	if last == 0 || last >= m.Meta.Index {
 		return nil
 	}
-	// The process ended after a snapshot was installed and before raft deleted the older log.
+	// The process exited after a snapshot was installed and before raft deleted the older log.
 	first, err := s.logs.FirstIndex()
 	if err != nil {
 		return err

@@ -184,7 +184,8 @@ func (v *votes) scrub() (repaired bool, err error) {
 	if err != nil || bytes.HasPrefix(has, append(want, want...)) {
 		return false, err
 	}
-	// The open file may have lost its name. If the new one cannot be opened, no further vote is stored or sent.
+	// The open file may have been deleted or replaced, so write a new file and open that. If opening
+	// fails, no further vote is stored or sent.
 	err = replaceVotes(v.path, v.now)
 	_ = v.file.Close() // every write was synced
 	file, openErr := os.OpenFile(v.path, os.O_RDWR, 0)
