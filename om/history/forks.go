@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -27,7 +28,7 @@ func (s *Service) hasExpired(b bucket) bool {
 }
 
 // deleteFork deletes a page of an expired fork's contents, or the fork itself once it is empty, and reports
-// whether more work remains. These are ordinary deletions, so they can be undone.
+// whether more can be deleted right away. These are ordinary deletions, so they can be undone.
 func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	var req *ompb.Request
 	if err := s.node.View(func(tx *table.Txn) error { req = nextDeletion(tx, b); return tx.Err() }); err != nil {
@@ -37,11 +38,12 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 		return false, nil
 	}
 	req.Actor = ompb.LifecycleActor
-	_, err := s.node.Change(ctx, req)
+	resp, err := s.node.Change(ctx, req)
 	if errors.Is(err, ozerr.BucketNotEmpty) || errors.Is(err, ozerr.NoSuchUpload) { // a client was faster
 		return false, nil
 	}
-	return req.GetDeleteBucket() == nil, err
+	deleted := func(r *ompb.DeleteResult) bool { return r.Error == nil }
+	return req.GetAbortUpload() != nil || slices.ContainsFunc(resp.GetDeletes().GetResults(), deleted), err
 }
 
 // nextDeletion returns the next request needed to delete a fork, or nil if the fork is gone or has object lock. If

@@ -89,3 +89,29 @@ func TestOnlyYoungExpiringForksAreDisposable(t *testing.T) {
 	r.reading = truetime.Certain(r.reading.Latest)
 	check("after a day", "")
 }
+
+// Versions that await replication cannot expire. Trying again at once would flood the raft log.
+func TestExpiredForkWaitsForReplication(t *testing.T) {
+	r := newRig(t)
+	r.change(ompb.New(&ompb.ForkBucket{Source: ref("one"), LifetimeNs: int64(time.Hour),
+		Bucket: &ompb.CreateBucket{Volume: "vol", Bucket: "fork"}}))
+	r.work()
+	address := &ompb.ChangeTargets_Address{Address: &ompb.TargetAddress{Url: "http://other", Bucket: "b"}}
+	added, err := r.node.Change(t.Context(), ompb.New(&ompb.ChangeTargets{Ref: ref("fork"), Change: address}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules := &ompb.ChangeTargets_Rules{Document: []byte("rules"),
+		Rules: []*ompb.ReplicationRule{{Target: added.GetTargets().Targets[0].Id}}}
+	r.change(ompb.New(&ompb.ChangeTargets{Ref: ref("fork"), Change: &ompb.ChangeTargets_Rules_{Rules: rules}}))
+	r.put("fork", "unsent")
+	r.reading = truetime.Certain(time.Now().Add(2 * time.Hour))
+	for range 20 {
+		if more, err := r.Round(t.Context()); err != nil {
+			t.Fatal(err)
+		} else if !more {
+			return
+		}
+	}
+	t.Error("the rounds never pause")
+}

@@ -33,7 +33,8 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 		return nil, err
 	}
 	b := response.GetBucket()
-	b.Replication, b.Scheme, b.Encryption = source.Replication, source.Scheme, source.Encryption
+	b.Replication, b.Scheme = source.Replication, source.Scheme
+	b.Encryption, b.BlocksCustomerKeys = source.Encryption, source.BlocksCustomerKeys
 	b.Fork = &ompb.Fork{SourceId: source.Id, SourceIndex: at, CreatedIndex: c.index, Filter: r.Filter}
 	c.putBucket(b)
 	own := &ompb.BucketHistory{

@@ -129,3 +129,14 @@ func TestIAMPages(t *testing.T) {
 		t.Errorf("%d documents on all pages", seen)
 	}
 }
+
+// A change of IAM that a user has begun must fail once the user is deleted, even if the user has no document.
+func TestDeletingAUserRaisesTheIAMVersion(t *testing.T) {
+	m := testMachine(t)
+	m.must(setUser(&ompb.SetUser{Name: "alice", Create: true}))
+	before := m.iam(0).Version
+	m.must(ompb.New(&ompb.DeleteUser{Name: "alice"}))
+	if m.iam(0).Version == before {
+		t.Error("the version is unchanged")
+	}
+}

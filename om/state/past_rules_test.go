@@ -177,3 +177,12 @@ func TestUndeletedForkDoesNotExpireAgain(t *testing.T) {
 		t.Error(h)
 	}
 }
+
+func TestForkInheritsTheBlockOnCustomerKeys(t *testing.T) {
+	m := undoMachine(t)
+	encryption := &ompb.DefaultEncryption{Algorithm: "AES256", BlockCustomerKeys: true}
+	m.must(ompb.New(&ompb.SetBucket{Ref: ref("bkt"), Change: &ompb.SetBucket_Encryption{Encryption: encryption}}))
+	if b := m.must(fork("bkt", "fork", nil)).GetBucket(); !b.BlocksCustomerKeys {
+		t.Error(b)
+	}
+}

@@ -165,8 +165,9 @@ func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
 	if u == nil {
 		return nil, noUser(r.Name)
 	}
+	version := c.nextIAM() // a change of IAM that this user has begun must fail
 	if name := userDocument + u.Name; table.IAM.Has(c.tx, []byte(name)) {
-		c.deleteIAM(c.nextIAM(), name)
+		c.deleteIAM(version, name)
 	}
 	c.removeUser(u)
 	return userResponse(u), nil
