@@ -91,23 +91,22 @@ func (l *link) failed(order uint64, err error) {
 
 // run sends heartbeats until ctx ends.
 func (l *link) run(ctx context.Context) {
-	retry := firstRetry
+	backoff := ticks.Backoff{First: firstRetry, Longest: lastRetry}
 	for ctx.Err() == nil {
 		again, err := l.sendHeartbeat(ctx)
 		wait, poked := l.s.cfg.Heartbeat, l.wake
 		switch {
 		case err != nil:
-			if l.alive.Swap(false) || retry == firstRetry {
+			wait, poked = backoff.Next(), nil
+			if l.alive.Swap(false) || wait == firstRetry {
 				l.s.log.Warn().Err(err).Msg("no answer from om that this datanode can use")
 			}
 			l.s.compare.noResponse()
-			wait, poked = retry, nil
-			retry = min(2*retry, lastRetry)
 		case again:
 			wait = coalesceTime
 		}
 		if err == nil {
-			retry = firstRetry
+			backoff.Reset()
 			l.alive.Store(true)
 		}
 		if !ticks.Wait(ctx, wait, poked) || (poked != nil && !again && !ticks.Sleep(ctx, coalesceTime)) {

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/audit"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
@@ -107,6 +108,10 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	if cfg.AdminKey, err = adminkey.Load(c); err != nil {
 		return cfg, err
 	}
+	if cfg.Authorities, err = authorities.Load(c.String("mini.tls.authorities.dir")); err != nil {
+		return cfg, fmt.Errorf("s3g: %w", err)
+	}
+	cfg.Audit.Authorities = cfg.Authorities
 	if err := cfg.encryption(c); err != nil {
 		return cfg, err
 	}
@@ -146,6 +151,8 @@ func (cfg *Config) encryption(c *conf.Config) (err error) {
 		Prefix:    c.String("mini.s3g.kms.vault.key.prefix"),
 		Key:       c.String("mini.s3g.kms.vault.key"),
 		TokenFile: c.String("mini.s3g.kms.vault.token.file"),
+
+		Authorities: cfg.Authorities,
 	})
 	return err
 }

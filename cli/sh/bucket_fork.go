@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 func newBucketForkCommand(s *cli.Session) *cobra.Command {
@@ -49,7 +50,7 @@ settings.
 		}
 		return nil
 	})
-	cmd.Flags().Var(cli.Parsed(&o.Lifetime, "duration", "", parseDuration), "expires",
+	cmd.Flags().Var(cli.Parsed(&o.Lifetime, "duration", "", conf.ParseDuration), "expires",
 		"delete the fork with all its keys after this `time`, such as 2h or 7d")
 	momentFlag(cmd.Flags(), "at", &o.At, "copy the bucket as it was at this `time` (default: now)")
 	cmd.Flags().StringVarP(&owner, "user", "u", "", "`owner` of the fork (default: that of the bucket)")

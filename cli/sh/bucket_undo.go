@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -141,7 +142,7 @@ func (u *undo) resolveSnapshot(ctx context.Context) error {
 	if err != nil || slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }) {
 		return err
 	}
-	span, err := parseDuration(name)
+	span, err := conf.ParseDuration(name)
 	if err != nil {
 		return ozerr.New(ozerr.SnapshotNotFound,
 			`--at needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
@@ -82,7 +83,7 @@ func windowFlag(f *pflag.FlagSet, window **time.Duration) {
 		func(text string) (err error) {
 			d, named := map[string]time.Duration{"off": 0, "default": -1}[text]
 			if !named {
-				d, err = parseDuration(text)
+				d, err = conf.ParseDuration(text)
 			}
 			*window = &d
 			return err

@@ -2,7 +2,6 @@ package sh
 
 import (
 	"errors"
-	"strconv"
 	"strings"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // momentHelp says how moments are written.
@@ -38,7 +38,7 @@ func parseMoment(text string, now time.Time) (client.Moment, error) {
 // ParseTime reads a time as people type it, such as "10:05", "yesterday 18:00" or "2 hours ago".
 func ParseTime(text string, now time.Time) (time.Time, bool) {
 	if span, ok := strings.CutSuffix(text, " ago"); ok {
-		d, err := parseDuration(span)
+		d, err := conf.ParseDuration(span)
 		return now.Add(-d), err == nil
 	}
 	day := now.Day()
@@ -75,27 +75,6 @@ func dayAndTime(t, now time.Time) string {
 		return "yesterday " + t.Format(time.TimeOnly)
 	}
 	return t.Format(time.DateTime)
-}
-
-// parseDuration reads a duration that is not negative: 90s, 1h30m, 7d, or a number and a word, such as "2 hours".
-func parseDuration(text string) (time.Duration, error) {
-	const day = 24 * time.Hour
-	units := map[string]time.Duration{
-		"sec": time.Second, "second": time.Second, "min": time.Minute, "minute": time.Minute, "hour": time.Hour,
-		"d": day, "day": day, "week": 7 * day,
-	}
-	text = strings.ReplaceAll(text, " ", "")
-	word := strings.TrimLeft(text, "0123456789")
-	if n, err := strconv.ParseUint(text[:len(text)-len(word)], 10, 13); err == nil {
-		if unit, ok := units[strings.TrimSuffix(word, "s")]; ok {
-			return time.Duration(n) * unit, nil
-		}
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
-		return 0, errors.New("use a duration such as 30m, 24h or 7d")
-	}
-	return d, nil
 }
 
 // describeMoment returns a moment for a sentence.

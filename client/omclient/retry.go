@@ -27,7 +27,8 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	repeatable := mayRepeat(req)
 	target := c.leader.Load()
 	var last error
-	for backoff, hops := c.opts.MinBackoff, 0; ; {
+	backoff := ticks.Backoff{First: c.opts.MinBackoff, Longest: c.opts.MaxBackoff}
+	for hops := 0; ; {
 		resp, err := c.try(ctx, target, req)
 		if err == nil {
 			c.leader.Store(target)
@@ -52,10 +53,9 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		if hops++; leader != nil && hops == 1 {
 			continue // the first hint is followed at once, further ones after a pause
 		}
-		if !ticks.Sleep(ctx, backoff/2+rand.N(backoff/2+1)) {
+		if half := backoff.Next() / 2; !ticks.Sleep(ctx, half+rand.N(half+1)) {
 			return nil, giveUp(ctx, last, err)
 		}
-		backoff = min(2*backoff, c.opts.MaxBackoff)
 	}
 }
 

@@ -283,6 +283,9 @@ var keys = []Key{
 		Doc: "Private key (PEM) of the certificate in mini.s3g.tls.cert.file, or one for each."},
 	{Name: "mini.stop.timeout", Kind: KindDuration, Default: "20s", Min: "1ms", Max: "1d", Unstable: true,
 		Doc: "How long a server may take to shut down. After that, it exits anyway."},
+	{Name: "mini.tls.authorities.dir", Kind: KindString, Default: "",
+		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for notification " +
+			"targets, identity providers, Vault and the audit webhook."},
 	{Name: "mini.web.hosts", Kind: KindList, Default: "",
 		Doc: "Host names and domains under which browsers may use the servers in open mode, separated by commas. " +
 			"IP addresses, localhost and names that no website can have are always allowed, " +

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // ParseSize parses a number of bytes, such as "4MB", "4 mb", "4m", "4MiB", "1.5GB" or "4096".
@@ -35,30 +36,52 @@ func ParseSize(text string) (int64, error) {
 	return int64(f), nil
 }
 
-// ParseDuration parses a duration, such as "500ms", "30s", "5m", "24h", "7d" or "1h30m". Negative
-// durations are errors. So are numbers without a unit, except 0, because in Ozone their unit depends
-// on the key.
+// ParseDuration parses a duration, such as "500ms", "30s", "1h30m", "7d", "1d12h" or "2 hours". Negative durations
+// are errors. So are numbers without a unit, except 0, because in Ozone their unit depends on the key.
 func ParseDuration(text string) (time.Duration, error) {
-	bad := errors.New("want a time such as 500ms, 30s, 5m, 24h or 7d")
-	number, unit := splitUnit(text)
-	if number == "" {
-		return 0, bad
+	if text = strings.TrimSpace(text); text == "0" {
+		return 0, nil
 	}
-	if unit == "d" {
-		f, err := strconv.ParseFloat(number, 64)
-		if err != nil {
-			return 0, bad
+	var total time.Duration
+	for {
+		number, rest := splitUnit(text)
+		text = strings.TrimLeftFunc(rest, unicode.IsLetter)
+		unit := durationUnit(strings.TrimSuffix(rest, text))
+		count, err := strconv.ParseFloat(number, 64)
+		if err != nil || unit == 0 {
+			return 0, errors.New("use a duration such as 30s, 5m, 24h or 7d")
 		}
-		if f *= float64(24 * time.Hour); f >= math.MaxInt64 {
-			return 0, errors.New("time is too long")
+		part := math.Round(count * float64(unit))
+		if part >= float64(math.MaxInt64-total) {
+			return 0, errors.New("the duration is too long")
 		}
-		return time.Duration(f), nil
+		if total += time.Duration(part); text == "" {
+			return total, nil
+		}
 	}
-	d, err := time.ParseDuration(number + unit)
-	if err != nil || d < 0 {
-		return 0, bad
+}
+
+// durationUnit returns the length of a unit of time, or 0 if the name is unknown.
+func durationUnit(name string) time.Duration {
+	switch name {
+	case "ns":
+		return time.Nanosecond
+	case "us", "µs":
+		return time.Microsecond
+	case "ms":
+		return time.Millisecond
+	case "s", "sec", "secs", "second", "seconds":
+		return time.Second
+	case "m", "min", "mins", "minute", "minutes":
+		return time.Minute
+	case "h", "hour", "hours":
+		return time.Hour
+	case "d", "day", "days":
+		return 24 * time.Hour
+	case "week", "weeks":
+		return 7 * 24 * time.Hour
 	}
-	return d, nil
+	return 0
 }
 
 // splitUnit splits "4 MB" into "4" and "MB". number is empty if text does not start with a digit.

@@ -26,12 +26,13 @@ func TestParseDuration(t *testing.T) {
 	for in, want := range map[string]time.Duration{
 		"0": 0, "500ms": 500 * time.Millisecond, "30s": 30 * time.Second, "30 s": 30 * time.Second, "5m": 5 * time.Minute,
 		"24h": 24 * time.Hour, "7d": 168 * time.Hour, "1.5d": 36 * time.Hour, "1h30m": 90 * time.Minute, "10us": 10 * time.Microsecond,
+		"1d12h": 36 * time.Hour, "1 week": 168 * time.Hour, "2 hours 1 min": 121 * time.Minute,
 	} {
 		if got, err := ParseDuration(in); err != nil || got != want {
 			t.Errorf("%q: %s, %v", in, got, err)
 		}
 	}
-	for _, in := range []string{"", "30", "-1s", "s", "1y", "1 week", "999999999999d", "d", "1d2h"} {
+	for _, in := range []string{"", "30", "-1s", "s", "1y", "999999999999d", "d", "1d2", "1h-5m", "1 2h", "100000d100000d"} {
 		if got, err := ParseDuration(in); err == nil {
 			t.Errorf("%q: %s", in, got)
 		}

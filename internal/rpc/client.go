@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 )
 
@@ -81,9 +82,10 @@ func NewClient(addr string, o ClientOptions) *Client {
 		c.secure, c.insecure = NewCredentials(o.Key, protocol)
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.control = &slot{client: c}
+	backoff := ticks.Backoff{First: minBackoff, Longest: maxBackoff}
+	c.control = &slot{client: c, backoff: backoff}
 	for range c.opts.Conns {
-		c.bulk = append(c.bulk, &slot{client: c})
+		c.bulk = append(c.bulk, &slot{client: c, backoff: backoff})
 	}
 	return c
 }
@@ -157,7 +159,7 @@ type slot struct {
 	conn    *clientConn
 	dialing chan struct{} // closed when the current dial ends; nil: none
 	err     error         // of the last dial
-	backoff time.Duration
+	backoff ticks.Backoff
 	retryAt time.Time
 	closed  bool
 }
@@ -253,7 +255,8 @@ func (s *slot) dial() {
 		s.err = errClosed
 	default:
 		s.conn = conn
-		s.err, s.backoff = nil, 0
+		s.err = nil
+		s.backoff.Reset()
 	}
 }
 
@@ -281,8 +284,7 @@ func (c *Client) open(ctx context.Context) (*clientConn, error) {
 // failed records why there is no connection, and when to try again.
 func (s *slot) failed(err error) {
 	s.err = err
-	s.backoff = min(max(2*s.backoff, minBackoff), maxBackoff)
-	s.retryAt = time.Now().Add(s.backoff)
+	s.retryAt = time.Now().Add(s.backoff.Next())
 }
 
 func (s *slot) close() {

@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -39,7 +40,11 @@ type Dispatcher struct {
 
 // New opens the configured targets. Nothing is sent before Run.
 func New(cfg Config, log zerolog.Logger, registry prometheus.Registerer) (*Dispatcher, error) {
-	targets, err := Open(cfg.Targets)
+	trusted, err := authorities.Load(cfg.AuthoritiesDir)
+	if err != nil {
+		return nil, err
+	}
+	targets, err := Open(cfg.Targets, trusted)
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +130,8 @@ type Config struct {
 	Backlog int           `conf:"mini.om.notification.backlog"`
 	Region  string        `conf:"mini.s3g.region"` // in events
 	Pace    time.Duration // between two looks for new events
+
+	AuthoritiesDir string `conf:"mini.tls.authorities.dir"`
 }
 
 // DefaultConfig returns the defaults.

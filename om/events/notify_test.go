@@ -30,7 +30,7 @@ func testContext(t *testing.T) context.Context {
 
 func target(t *testing.T, where string) *Target {
 	t.Helper()
-	targets, err := Open([]string{"t=" + where})
+	targets, err := Open([]string{"t=" + where}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,15 +106,15 @@ func TestOpenRefuses(t *testing.T) {
 		"id=kafka://host", "id=kafka://host/a/b", "id=kafka://u:p@host/topic?sasl=gssapi", "id=kafka://host/topic?verify=false", "id=mqtt://host/a/#",
 		"id=mqtts://host/topic?cacertfile=/missing", "id=amqp://host/", "id=amqp://host/?exchange=a&colour=red", "id=minio:", "id=minio:file:relative",
 	} {
-		if _, err := Open([]string{spec}); err == nil {
+		if _, err := Open([]string{spec}, nil); err == nil {
 			t.Errorf("%q is taken", spec)
 		}
 	}
-	if _, err := Open([]string{"a=file:/a", "a=file:/b"}); err == nil {
+	if _, err := Open([]string{"a=file:/a", "a=file:/b"}, nil); err == nil {
 		t.Error("a target twice is taken")
 	}
 	for _, spec := range []string{"a=webhook:http://user:secret@host:x/", "a=kafka://user:secret@host:x/topic", "a=amqp://user:secret@host/"} {
-		if _, err := Open([]string{spec}); err == nil || strings.Contains(err.Error(), "secret") {
+		if _, err := Open([]string{spec}, nil); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%v", err)
 		}
 	}

@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -84,8 +85,9 @@ var id = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
 // Open makes the targets of a configuration: "id=webhook:http://host/path", "id=file:/path" or
 // "id=" and the URL of a message broker, such as "id=nats://host:4222/subject". With "minio:" after
-// "id=", the target gets events in the format of MinIO.
-func Open(specs []string) (map[string]*Target, error) {
+// "id=", the target gets events in the format of MinIO. TLS connections trust the given authorities;
+// nil means the system's.
+func Open(specs []string, trusted *x509.CertPool) (map[string]*Target, error) {
 	targets := map[string]*Target{}
 	for _, spec := range specs {
 		name, where, ok := strings.Cut(spec, "=")
@@ -96,7 +98,7 @@ func Open(specs []string) (map[string]*Target, error) {
 		if targets[name] != nil {
 			return nil, fmt.Errorf("notification target %q is there twice", name)
 		}
-		t, err := open(where)
+		t, err := open(where, trusted)
 		if err != nil {
 			return nil, fmt.Errorf("notification target %q: %w", name, err)
 		}
@@ -105,23 +107,23 @@ func Open(specs []string) (map[string]*Target, error) {
 	return targets, nil
 }
 
-func open(where string) (t *Target, err error) {
+func open(where string, trusted *x509.CertPool) (t *Target, err error) {
 	t = &Target{}
 	where, t.minio = strings.CutPrefix(where, "minio:")
 	var rest string
 	switch t.kind, rest, _ = strings.Cut(where, ":"); t.kind {
 	case "webhook":
-		t.publisher, err = newWebhook(rest)
+		t.publisher, err = newWebhook(rest, trusted)
 	case "file":
 		t.publisher, err = newFile(rest)
 	case "nats", "tls":
-		t.publisher, err = newNATS(where)
+		t.publisher, err = newNATS(where, trusted)
 	case "kafka", "kafkas":
-		t.publisher, err = newKafka(where)
+		t.publisher, err = newKafka(where, trusted)
 	case "amqp", "amqps":
-		t.publisher, err = newAMQP(where)
+		t.publisher, err = newAMQP(where, trusted)
 	case "mqtt", "mqtts":
-		t.publisher, err = newMQTT(where)
+		t.publisher, err = newMQTT(where, trusted)
 	default:
 		err = fmt.Errorf("%q is none of webhook, file, nats, kafka, amqp and mqtt", t.kind)
 	}

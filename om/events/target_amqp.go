@@ -3,6 +3,7 @@ package events
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -28,8 +29,9 @@ type amqpTarget struct {
 // newAMQP takes amqp://host:5672/vhost?exchange=NAME&routing_key=KEY, or amqps:// with TLS. With
 // "exchange_type" the exchange is created if it does not exist, and "durable" and "auto_deleted" are
 // its properties. With mandatory=false, events that no queue gets are lost.
-func newAMQP(address string) (publisher, error) {
-	b, err := parseBroker(address, "exchange", "routing_key", "exchange_type", "durable", "auto_deleted", "mandatory")
+func newAMQP(address string, trusted *x509.CertPool) (publisher, error) {
+	b, err := parseBroker(address, trusted,
+		"exchange", "routing_key", "exchange_type", "durable", "auto_deleted", "mandatory")
 	if err != nil {
 		return nil, err
 	}

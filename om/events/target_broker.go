@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -35,7 +34,7 @@ var tlsOptions = []string{"cacertfile", "certfile", "keyfile", "verify"}
 
 // parseBroker parses an address like amqps://user:password@host:port/path?option=value. Its errors
 // do not contain the password.
-func parseBroker(address string, options ...string) (*broker, error) {
+func parseBroker(address string, trusted *x509.CertPool, options ...string) (*broker, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || strings.Contains(address, "#") || brokerPorts[u.Scheme] == "" {
 		return nil, errors.New("a message broker needs a URL like amqp://host:port/")
@@ -55,16 +54,13 @@ func parseBroker(address string, options ...string) (*broker, error) {
 		}
 	}
 	if encrypted {
-		b.tls, err = tlsConfig(b.options)
+		b.tls, err = tlsConfig(b.options, trusted)
 	}
 	return b, err
 }
 
-func tlsConfig(options url.Values) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: options.Get("verify") == "false"}
-	if shared := http.DefaultTransport.(*http.Transport).TLSClientConfig; shared != nil {
-		c.RootCAs = shared.RootCAs // "ozone server" adds authorities there
-	}
+func tlsConfig(options url.Values, trusted *x509.CertPool) (*tls.Config, error) {
+	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted, InsecureSkipVerify: options.Get("verify") == "false"}
 	if path := options.Get("cacertfile"); path != "" {
 		pem, err := os.ReadFile(path)
 		if err != nil {

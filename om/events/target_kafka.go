@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -24,8 +25,8 @@ type kafkaTarget struct {
 
 // newKafka takes kafka://host:9092/topic, or kafkas:// with TLS. The option "broker" names further
 // brokers, and "sasl" the mechanism if there is a user: plain, scram-sha-256 or scram-sha-512.
-func newKafka(address string) (publisher, error) {
-	b, err := parseBroker(address, "broker", "sasl")
+func newKafka(address string, trusted *x509.CertPool) (publisher, error) {
+	b, err := parseBroker(address, trusted, "broker", "sasl")
 	if err != nil {
 		return nil, err
 	}

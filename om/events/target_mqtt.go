@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -22,8 +23,8 @@ type mqttTarget struct {
 }
 
 // newMQTT takes mqtt://host:1883/topic, or mqtts:// with TLS.
-func newMQTT(address string) (publisher, error) {
-	b, err := parseBroker(address)
+func newMQTT(address string, trusted *x509.CertPool) (publisher, error) {
+	b, err := parseBroker(address, trusted)
 	if err != nil {
 		return nil, err
 	}

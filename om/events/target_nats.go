@@ -2,6 +2,8 @@ package events
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -17,16 +19,17 @@ import (
 type natsTarget struct {
 	server  string
 	subject string
+	trusted *x509.CertPool
 	conn    *nats.Conn // nil: not connected
 }
 
 // newNATS takes nats://host:4222/subject, or tls://; user and password may be in it.
-func newNATS(address string) (publisher, error) {
+func newNATS(address string, trusted *x509.CertPool) (publisher, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
 		return nil, errors.New("NATS needs the URL of a server") // not err, which may show a password
 	}
-	t := &natsTarget{subject: strings.Trim(u.Path, "/")}
+	t := &natsTarget{subject: strings.Trim(u.Path, "/"), trusted: trusted}
 	if t.subject == "" || strings.ContainsAny(t.subject, " *>/") {
 		return nil, fmt.Errorf("%q is not a subject to publish under", t.subject)
 	}
@@ -57,7 +60,11 @@ func (t *natsTarget) connect(ctx context.Context) (err error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
 	}
-	t.conn, err = nats.Connect(t.server, nats.Name("ozone om"), nats.NoReconnect(), nats.Timeout(timeout))
+	trust := func(o *nats.Options) error { // unlike nats.Secure, this does not demand TLS
+		o.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: t.trusted}
+		return nil
+	}
+	t.conn, err = nats.Connect(t.server, nats.Name("ozone om"), nats.NoReconnect(), nats.Timeout(timeout), trust)
 	return err
 }
 

@@ -3,12 +3,14 @@ package events
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 )
 
@@ -20,7 +22,7 @@ type webhook struct {
 	client *http.Client
 }
 
-func newWebhook(address string) (publisher, error) {
+func newWebhook(address string, trusted *x509.CertPool) (publisher, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, errors.New("a webhook needs the URL of a web server") // not err, which may show a password
@@ -30,9 +32,8 @@ func newWebhook(address string) (publisher, error) {
 		token, _ = u.User.Password()
 		u.User = nil
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
 	return &webhook{url: u.String(), token: token, client: &http.Client{
-		Transport:     transport,
+		Transport:     authorities.Transport(trusted),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }

@@ -4,6 +4,7 @@ package access
 
 import (
 	"context"
+	"crypto/x509"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
@@ -32,6 +33,7 @@ type Security struct {
 	Region   string   `conf:"mini.s3g.region"`
 
 	SingleSignOn iam.SingleSignOn
+	Authorities  *x509.CertPool // that may sign the certificate of an identity provider; nil: the system's
 }
 
 // Control finds out who sends a request, and decides what the caller may do.
@@ -60,7 +62,7 @@ func New(cfg Security, store storage.Store) (*Control, error) {
 	a.IAM, err = iam.New(store, iam.Config{
 		RootAccessKey: cfg.RootAccessKey, RootSecretKey: cfg.RootSecretKey, SessionKey: cfg.AdminKey, Now: time.Now,
 		Changed:  a.keys.Known.Purge, // so that changes apply at once at the gateway that makes them
-		Outdated: a.keys.Outdated, SingleSignOn: cfg.SingleSignOn,
+		Outdated: a.keys.Outdated, SingleSignOn: cfg.SingleSignOn, Authorities: cfg.Authorities,
 	}, a.keys.Get)
 	return a, err
 }

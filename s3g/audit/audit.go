@@ -5,6 +5,7 @@ package audit
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -23,6 +25,8 @@ type Config struct {
 	File         string `conf:"mini.s3g.audit.file"`
 	WebhookURL   string `conf:"mini.s3g.audit.webhook.url"`
 	WebhookToken string `conf:"mini.s3g.audit.webhook.token"`
+
+	Authorities *x509.CertPool // that may sign the certificate of the webhook; nil: the system's
 }
 
 const (
@@ -38,6 +42,8 @@ type Sink struct {
 	log   zerolog.Logger
 	file  *os.File    // nil: none
 	queue chan []byte // nil without a webhook
+
+	transport *http.Transport
 }
 
 // Open returns the sink for cfg, nil if that has no destination. The caller runs Run, and then calls Close.
@@ -45,7 +51,7 @@ func Open(cfg Config, log zerolog.Logger) (s *Sink, err error) {
 	if cfg.File == "" && cfg.WebhookURL == "" {
 		return nil, nil
 	}
-	s = &Sink{cfg: cfg, log: log}
+	s = &Sink{cfg: cfg, log: log, transport: authorities.Transport(cfg.Authorities)}
 	if cfg.WebhookURL != "" {
 		if u, err := url.Parse(cfg.WebhookURL); err != nil || (u.Scheme != "http" && u.Scheme != "https") {
 			return nil, errors.New("mini.s3g.audit.webhook.url must begin with http:// or https://")
@@ -123,7 +129,7 @@ func (s *Sink) post(ctx context.Context, batch []byte) error {
 	} else if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := http.DefaultTransport.RoundTrip(r) // no redirects, and no errors that contain the URL
+	response, err := s.transport.RoundTrip(r) // no redirects, and no errors that contain the URL
 	if err != nil {
 		return err
 	}
@@ -142,6 +148,7 @@ func (s *Sink) Close(ctx context.Context) error {
 			s.undelivered(record, ctx.Err())
 		}
 	}
+	s.transport.CloseIdleConnections()
 	if s.file == nil {
 		return nil
 	}

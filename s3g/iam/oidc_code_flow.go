@@ -182,7 +182,8 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, code Code) (string, 
 		config.ClientSecret, config.Endpoint.AuthStyle = p.signOn.ClientSecret, oauth2.AuthStyleAutoDetect
 	}
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: fetchTimeout, CheckRedirect: stay})
+	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: stay}
+	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
 	token, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		reason := refused.Response.Status

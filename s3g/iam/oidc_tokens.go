@@ -25,6 +25,7 @@ import (
 // client that caches responses.
 type verifier struct {
 	client  *http.Client
+	direct  http.RoundTripper // without the cache of client
 	now     func() time.Time
 	redeems *rate.Limiter // codes of browsers
 }
@@ -39,9 +40,9 @@ const (
 	redeemRate   = 10 // per second: anyone can send codes
 )
 
-func newVerifier(now func() time.Time) *verifier {
-	return &verifier{now: now, redeems: rate.NewLimiter(redeemRate, 2*redeemRate), client: &http.Client{
-		Timeout: fetchTimeout, Transport: &fetcher{now: now, next: http.DefaultTransport, known: map[string]*fetched{}},
+func newVerifier(now func() time.Time, direct http.RoundTripper) *verifier {
+	return &verifier{now: now, direct: direct, redeems: rate.NewLimiter(redeemRate, 2*redeemRate), client: &http.Client{
+		Timeout: fetchTimeout, Transport: &fetcher{now: now, next: direct, known: map[string]*fetched{}},
 	}}
 }
 

@@ -3,9 +3,11 @@ package iam
 import (
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // Service authenticates users and sessions, and serves the API of IAM and STS.
@@ -23,6 +25,7 @@ type Service struct {
 type Config struct {
 	RootAccessKey, RootSecretKey string // "": none
 	SingleSignOn                 SingleSignOn
+	Authorities                  *x509.CertPool // that may sign the certificate of a provider; nil: the system's
 	// SessionKey encrypts session tokens. All gateways need the same one. Without one, a session
 	// is valid only at this gateway.
 	SessionKey []byte
@@ -50,7 +53,8 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 		dir.changed = cfg.Changed
 	}
 	sealer, err := newSealer(cfg.SessionKey)
-	s := &Service{cfg: cfg, dir: dir, credential: credential, sealer: sealer, oidc: newVerifier(cfg.Now), now: cfg.Now}
+	oidc := newVerifier(cfg.Now, authorities.Transport(cfg.Authorities))
+	s := &Service{cfg: cfg, dir: dir, credential: credential, sealer: sealer, oidc: oidc, now: cfg.Now}
 	dir.state.Load().isRoot = s.IsRoot
 	return s, err
 }

@@ -106,7 +106,8 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 		return false
 	}
 	defer s.probing.Unlock()
-	for pause := 250 * time.Millisecond; !s.answered.After(failed); pause = min(2*pause, longestPause) {
+	backoff := ticks.Backoff{First: 250 * time.Millisecond, Longest: longestPause}
+	for !s.answered.After(failed) {
 		asked := time.Now()
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		_, err := s.remote.Send(limited, s3client.Request{Method: http.MethodHead, Bucket: s.target.Load().Bucket})
@@ -119,7 +120,7 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 			err = cause // the response to HEAD has no explanation
 		}
 		s.missed = time.Now()
-		if s.targetTrouble.set(err); !ticks.Sleep(ctx, pause) {
+		if s.targetTrouble.set(err); !ticks.Sleep(ctx, backoff.Next()) {
 			return false
 		}
 	}

@@ -324,16 +324,17 @@ const (
 
 // keepCopies replaces lost copies of the journal, and scrubs them, until ctx ends.
 func (s *Set) keepCopies(ctx context.Context) {
-	due, pause := time.Now().Add(firstScrub), tendInterval
-	for ticks.Sleep(ctx, pause) {
+	due := time.Now().Add(firstScrub)
+	backoff := ticks.Backoff{First: tendInterval, Longest: shortestPause}
+	for ticks.Sleep(ctx, backoff.Next()) {
 		s.findDeleted(ctx)
 		err := s.addCopies(ctx, "")
 		if err == nil && time.Now().After(due) {
 			due = time.Now().Add(scrubInterval)
 			_, err = s.Journal(ctx).Scrub() // it logs the damage
 		}
-		if pause = min(2*pause, shortestPause); err == nil || ctx.Err() != nil {
-			pause = tendInterval
+		if err == nil || ctx.Err() != nil {
+			backoff.Reset()
 			continue
 		}
 		s.o.Log.Error().Err(err).Msg("could not copy the metadata, will retry")

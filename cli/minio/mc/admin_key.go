@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
@@ -41,7 +42,7 @@ func (k *keyFlags) addFlags(f *pflag.FlagSet) {
 		return errors.New("expected a date such as 2030-01-31")
 	})
 	f.Func("expiry-duration", "`time` after which the key expires, such as 12h or 7d", func(text string) error {
-		lifetime, err := parseAge(text)
+		lifetime, err := conf.ParseDuration(text)
 		k.expiry = new(time.Now().Add(lifetime))
 		return err
 	})

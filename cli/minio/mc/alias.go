@@ -20,7 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/spf13/cobra"
 
-	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
@@ -138,7 +138,7 @@ func (s *session) connect(a alias, retries int) (*minio.Client, error) {
 
 // tlsConfig makes a client trust the authorities in the folder certs/CAs beside config.json, too.
 func (s *session) tlsConfig() (*tls.Config, error) {
-	trusted, err := cli.Authorities(filepath.Join(filepath.Dir(s.configPath()), "certs", "CAs"))
+	trusted, err := authorities.Load(filepath.Join(filepath.Dir(s.configPath()), "certs", "CAs"))
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted, InsecureSkipVerify: s.insecure}, err
 }
 

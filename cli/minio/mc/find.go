@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // filter are the flags that select files and objects. These must meet all conditions.
@@ -36,7 +37,7 @@ func (q *filter) condition(now time.Time) (func(name string, e entry) bool, erro
 		if *flag == "" {
 			continue
 		}
-		age, err := parseAge(*flag)
+		age, err := conf.ParseDuration(*flag)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not an age such as 12h or 7d", *flag)
 		}
@@ -68,20 +69,6 @@ func (q *filter) condition(now time.Time) (func(name string, e entry) bool, erro
 			(before.IsZero() || e.modified.Before(before)) && (after.IsZero() || e.modified.After(after)) &&
 			(q.larger == "" || uint64(e.size) > above) && (q.smaller == "" || uint64(e.size) < below)
 	}, nil
-}
-
-// parseAge parses a duration whose first unit may be days.
-func parseAge(s string) (time.Duration, error) {
-	days, rest, ok := strings.Cut(s, "d")
-	if !ok {
-		return time.ParseDuration(s)
-	}
-	n, err := time.ParseDuration(days + "h")
-	if err != nil || rest == "" {
-		return 24 * n, err
-	}
-	d, err := time.ParseDuration(rest)
-	return 24*n + d, err
 }
 
 // wildcards returns an expression for patterns in which * also matches slashes.

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/client/snapshotpath"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // withRewind adds --rewind, which reads from the history of a bucket, with or without versioning. It applies to all
@@ -43,7 +44,7 @@ func parseRewind(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	if age, err := parseAge(text); err == nil && age >= 0 {
+	if age, err := conf.ParseDuration(text); err == nil {
 		return now.Add(-age), nil
 	}
 	return time.Time{}, fmt.Errorf("--rewind %s: use an age such as 1d2h, or a time such as 2026.12.22T10:05", text)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 func (s *session) newShareCommand() *cobra.Command {
@@ -31,7 +32,7 @@ func (s *session) shareCommand(name, short string,
 	share func(ctx context.Context, t target, age time.Duration) (string, error)) *cobra.Command {
 	var expire string
 	cmd := s.bucketCommand(name+" ALIAS/BUCKET/KEY...", short, func(ctx context.Context, t target) error {
-		age, err := parseAge(expire)
+		age, err := conf.ParseDuration(expire)
 		if err != nil {
 			return err
 		}

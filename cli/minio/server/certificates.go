@@ -1,8 +1,6 @@
 package server
 
 import (
-	"crypto/tls"
-	"net/http"
 	"path/filepath"
 	"strings"
 
@@ -48,20 +46,4 @@ func certificates(dir string) (map[string]string, error) {
 	}
 	return map[string]string{"mini.s3g.tls.cert.file": strings.Join(files, ","),
 		"mini.s3g.tls.key.file": strings.Join(keys, ",")}, nil
-}
-
-// trustAuthorities makes the clients in this process trust the authorities in the folder for certificates,
-// besides those of the system. It must run before the first of them is created.
-func trustAuthorities(dir string) error {
-	if dir == "" {
-		return nil
-	}
-	trusted, err := cli.Authorities(filepath.Join(dir, authorities))
-	if err != nil || trusted == nil {
-		return err
-	}
-	http.DefaultTransport.(*http.Transport).TLSClientConfig = &tls.Config{
-		MinVersion: tls.VersionTLS12, RootCAs: trusted,
-	}
-	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"math/big"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,7 +22,7 @@ import (
 )
 
 // writeCertificate creates a certificate for a host name and 127.0.0.1 in a folder, with its key.
-func writeCertificate(t *testing.T, dir, host string) (certificate []byte) {
+func writeCertificate(t *testing.T, dir, host string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -41,10 +40,9 @@ func writeCertificate(t *testing.T, dir, host string) (certificate []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificate = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	writeFile(t, filepath.Join(dir, certificateFile), certificate)
 	writeFile(t, filepath.Join(dir, keyFile), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
-	return certificate
 }
 
 func writeFile(t *testing.T, path string, content []byte) {
@@ -57,17 +55,12 @@ func writeFile(t *testing.T, path string, content []byte) {
 	}
 }
 
-// Certificates in the places of MinIO turn on HTTPS, each for its host names, and the authorities there
-// are trusted.
+// Certificates in the places of MinIO turn on HTTPS, each for its host names.
 func TestCertificates(t *testing.T) {
-	shared := http.DefaultTransport.(*http.Transport)
-	before := shared.TLSClientConfig
-	t.Cleanup(func() { shared.TLSClientConfig = before })
 	home := t.TempDir()
 	dir := certsDir("", home)
-	authority := writeCertificate(t, dir, "s3.example.com")
+	writeCertificate(t, dir, "s3.example.com")
 	writeCertificate(t, filepath.Join(dir, "other"), "other.example.com")
-	writeFile(t, filepath.Join(dir, authorities, "own.crt"), authority)
 
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: home}}
 	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}}, []string{t.TempDir()})
@@ -89,11 +82,6 @@ func TestCertificates(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	resp, err := http.Get(c.Endpoint() + "/minio/health/live")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = resp.Body.Close()
 }
 
 // An incomplete certificate stops the start, and a folder without one is reported.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -130,9 +131,6 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err := configure(c, env, root, certs); err != nil {
 		return nil, err
 	}
-	if err := trustAuthorities(certs); err != nil {
-		return nil, err
-	}
 	dirs, err := dataDirs(env, args)
 	if err != nil {
 		return nil, err
@@ -226,6 +224,9 @@ func configure(c *conf.Config, env *environment, root credentials, certsDir stri
 		return err
 	}
 	maps.Copy(settings, certs)
+	if certsDir != "" {
+		settings["mini.tls.authorities.dir"] = filepath.Join(certsDir, authorities)
+	}
 	for name, value := range settings {
 		if c.IsSet(name) {
 			continue

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // VaultConfig holds the settings for the transit engine of a HashiCorp Vault (or OpenBao).
@@ -24,6 +27,8 @@ type VaultConfig struct {
 	Prefix    string // added to the key names in requests, so that clients cannot use other keys
 	Key       string // for requests without a key; "": they need one
 	TokenFile string // read for every call, because an agent may renew the token
+
+	Authorities *x509.CertPool // that may sign the certificate of Vault; nil: the system's
 }
 
 // Errors of a Vault. Any other error means that it could not be reached.
@@ -56,7 +61,8 @@ func NewVault(cfg VaultConfig) (*Vault, error) {
 	if _, err := os.Stat(cfg.TokenFile); err != nil {
 		return nil, fmt.Errorf("sse: the token of Vault: %w", err)
 	}
-	return &Vault{cfg: cfg, base: base, http: &http.Client{Timeout: vaultTimeout}}, nil
+	client := &http.Client{Timeout: vaultTimeout, Transport: authorities.Transport(cfg.Authorities)}
+	return &Vault{cfg: cfg, base: base, http: client}, nil
 }
 
 // keyName matches names that are valid for keys in Vault and in the path of a URL.

@@ -19,8 +19,9 @@ type patience time.Duration
 // retry calls f until it succeeds, fails for a permanent reason, or the time is up.
 func (p patience) retry(ctx context.Context, f func() error) error {
 	end := time.Now().Add(time.Duration(p))
-	for pause := 100 * time.Millisecond; ; pause *= 2 {
-		err := f()
+	backoff := ticks.Backoff{First: 100 * time.Millisecond, Longest: time.Duration(p)}
+	for {
+		err, pause := f(), backoff.Next()
 		if err == nil || ctx.Err() != nil || !temporary(err) || time.Now().Add(pause).After(end) ||
 			!ticks.Sleep(ctx, pause) {
 			return err

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/notification"
+)
+
+// On several disks, notifications are sent by another process than audit records. Both must trust the folder CAs.
+func TestServerTrustsPrivateAuthorities(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	program := binary(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	posted := make(chan string)
+	hooks := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case posted <- r.URL.Path:
+		case <-ctx.Done():
+		}
+	}))
+	t.Cleanup(hooks.Close)
+	home, address := t.TempDir(), closedPort(t)
+	folder := filepath.Join(home, ".minio", "certs", "CAs")
+	must(os.MkdirAll(folder, 0o700))
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: hooks.Certificate().Raw})
+	must(os.WriteFile(filepath.Join(folder, "hooks.crt"), certificate, 0o600))
+
+	server := exec.CommandContext(ctx, program, "server", "--address", address, t.TempDir()+"/disk{1...2}")
+	server.Env = []string{"HOME=" + home, "MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=secret-password",
+		"MINIO_NOTIFY_WEBHOOK_ENABLE_A=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_A=" + hooks.URL + "/events",
+		"MINIO_AUDIT_WEBHOOK_ENABLE_A=on", "MINIO_AUDIT_WEBHOOK_ENDPOINT_A=" + hooks.URL + "/audit"}
+	server.Cancel = func() error { return server.Process.Signal(os.Interrupt) }
+	server.Stderr = t.Output()
+	must(server.Start())
+	t.Cleanup(func() { _ = server.Wait() })
+
+	keys := credentials.NewStaticV4("admin", "secret-password", "")
+	s3, err := minio.New(address, &minio.Options{Creds: keys, Region: "us-east-1", MaxRetries: 200})
+	must(err)
+	must(s3.MakeBucket(ctx, "photos", minio.MakeBucketOptions{}))
+	rule := notification.NewConfig(notification.NewArn("minio", "sqs", "", "A", "webhook"))
+	rule.AddEvents(notification.ObjectCreatedAll)
+	var rules notification.Configuration
+	rules.AddQueue(rule)
+	must(s3.SetBucketNotification(ctx, "photos", rules))
+	_, err = s3.PutObject(ctx, "photos", "cat", strings.NewReader("cat"), 3, minio.PutObjectOptions{})
+	must(err)
+	for awaited := map[string]bool{"/events": true, "/audit": true}; len(awaited) > 0; {
+		select {
+		case path := <-posted:
+			delete(awaited, path)
+		case <-ctx.Done():
+			t.Fatalf("nothing was posted to %v", awaited)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+package ticks
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestBackoff(t *testing.T) {
+	b := Backoff{First: 2, Longest: 9}
+	for range 2 {
+		got := []time.Duration{b.Next(), b.Next(), b.Next(), b.Next(), b.Next()}
+		if !slices.Equal(got, []time.Duration{2, 4, 8, 9, 9}) {
+			t.Error(got)
+		}
+		b.Reset()
+	}
+}
