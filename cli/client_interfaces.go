@@ -27,8 +27,8 @@ type Keys interface {
 // Nodes is the part of *client.Client that works with datanodes, containers and oms.
 type Nodes interface {
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)
-	ListContainers(ctx context.Context, after uint64, limit int) ([]client.ContainerInfo, bool, error)
-	GetContainer(ctx context.Context, id uint64) (client.ContainerInfo, error)
+	ListContainers(ctx context.Context, after uint64, limit int) ([]*ompb.ContainerInfo, bool, error)
+	GetContainer(ctx context.Context, id uint64) (*ompb.ContainerInfo, error)
 	CloseContainer(ctx context.Context, id uint64) error
 	SetNodeState(ctx context.Context, node, opState string, until time.Time) error
 	ForgetNode(ctx context.Context, node string) error

@@ -1,55 +1,26 @@
 package client
 
 import (
-	"cmp"
 	"context"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ContainerInfo describes a container.
-type ContainerInfo struct {
-	ID                uint64
-	State             string // OPEN, CLOSING, CLOSED, QUASI_CLOSED, UNHEALTHY
-	Replication       string
-	Nodes             []string // node ids of the replica set, or of the shards in their order
-	Scheme            string   // with which it is encoded, or SchemeNone
-	WantedScheme      string   // which it should have; "": not known yet
-	WaitsFor          string   // before it gets that, see EncodingReport.WaitingFor; "": nothing
-	Created, Modified time.Time
-	UsedBytes, Blocks uint64
-	Health            string        // as om's replication manager sees it; "" while it is open
-	Fenced            bool          // blocks that belong to no object are deleted
-	Replicas          []ReplicaInfo // from GetContainer only
-}
-
-// ReplicaInfo is the latest report of a datanode about a container.
-type ReplicaInfo struct {
-	Node              string
-	Member            bool   // of the container's replica set
-	State             string // as ContainerInfo.State; "" if the node doesn't report it
-	UsedBytes, Blocks uint64
-	NodeHealth        string
-	NodeState         string  // as NodeInfo.OpState
-	Shard             *uint32 // its number from 0, if the node has a shard instead of a replica
-}
-
 // ListContainers returns a page of containers in order of id, from after
 // (exclusive), and whether there are more. limit 0 means om's default.
-func (c *Client) ListContainers(ctx context.Context, after uint64, limit int) ([]ContainerInfo, bool, error) {
+func (c *Client) ListContainers(ctx context.Context, after uint64, limit int) ([]*ompb.ContainerInfo, bool, error) {
 	op := &ompb.ListContainers{After: after, Limit: limit32(limit)}
 	resp, err := c.submit(ctx, ompb.New(op))
 	page := resp.GetContainers()
-	return mapSlice(page.GetContainers(), containerInfoFrom), page.GetTruncated(), err
+	return page.GetContainers(), page.GetTruncated(), err
 }
 
 // GetContainer returns a container and its replicas, or ozerr.ContainerNotFound.
-func (c *Client) GetContainer(ctx context.Context, id uint64) (ContainerInfo, error) {
+func (c *Client) GetContainer(ctx context.Context, id uint64) (*ompb.ContainerInfo, error) {
 	op := &ompb.GetContainer{Container: id}
 	resp, err := c.submit(ctx, ompb.New(op))
-	return containerInfoFrom(resp.GetContainer()), err
+	return resp.GetContainer(), err
 }
 
 // CloseContainer begins to close an open container.
@@ -109,23 +80,4 @@ func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObjec
 		after, more = page.GetNext(), len(page.GetNext()) > 0
 	}
 	return nil
-}
-
-func containerInfoFrom(c *ompb.ContainerInfo) ContainerInfo {
-	return ContainerInfo{
-		ID: c.GetId(), State: c.GetState().String(), Replication: c.GetReplication(),
-		Nodes: c.GetNodes(), Created: fromNS(c.GetCreatedNs()), Modified: fromNS(c.GetModifiedNs()),
-		UsedBytes: c.GetUsedBytes(), Blocks: c.GetBlocks(), Health: c.GetHealth(), Fenced: c.GetFenced(),
-		Replicas: mapSlice(c.GetReplicas(), replicaInfoFrom), Scheme: ompb.SchemeOf(c.GetEncoding()).String(),
-		WantedScheme: c.GetWantedScheme(), WaitsFor: c.GetWaitsFor(),
-	}
-}
-
-func replicaInfoFrom(r *ompb.ReplicaInfo) ReplicaInfo {
-	out := ReplicaInfo{Node: r.GetNode(), Member: r.GetMember(), UsedBytes: r.GetUsedBytes(), Blocks: r.GetBlocks(),
-		NodeHealth: r.GetNodeHealth(), NodeState: cmp.Or(r.GetNodeState(), string(ompb.InService)), Shard: r.Shard}
-	if r.GetState() != 0 {
-		out.State = r.GetState().String()
-	}
-	return out
 }

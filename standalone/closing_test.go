@@ -87,7 +87,7 @@ func states(t *testing.T, c *Cluster) map[string]int {
 	}
 	out := map[string]int{}
 	for _, x := range list {
-		out[x.State]++
+		out[x.State.String()]++
 	}
 	return out
 }
@@ -117,7 +117,7 @@ func closeAll(t *testing.T, c *Cluster) {
 	}
 	for _, x := range list {
 		_, err := c.om.Submit(t.Context(), &ompb.Request{Op: &ompb.Request_ReportBadReplica{ReportBadReplica: &ompb.ReportBadReplica{
-			Block: &commonpb.BlockID{Container: x.ID}, NodeId: x.Nodes[0], CloseContainer: true}}})
+			Block: &commonpb.BlockID{Container: x.Id}, NodeId: x.Nodes[0], CloseContainer: true}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -125,7 +125,7 @@ func closeAll(t *testing.T, c *Cluster) {
 	eventually(t, "the datanodes take no new blocks", func() bool {
 		for _, x := range list {
 			for _, d := range c.nodes.all() {
-				if !errors.Is(d.Write(t.Context(), nothing(x.ID), nil), ozerr.ContainerClosed) {
+				if !errors.Is(d.Write(t.Context(), nothing(x.Id), nil), ozerr.ContainerClosed) {
 					return false
 				}
 			}

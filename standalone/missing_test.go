@@ -112,7 +112,7 @@ func replicaBlocks(ctx context.Context, t *testing.T, c *Cluster) []uint64 {
 		t.Fatal(err)
 	}
 	for _, info := range list {
-		if info, err = c.Client().GetContainer(ctx, info.ID); err != nil {
+		if info, err = c.Client().GetContainer(ctx, info.Id); err != nil {
 			t.Fatal(err)
 		}
 		for _, r := range info.Replicas {

@@ -1,15 +1,19 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // containerStates are the states of a container in the order of its life cycle.
@@ -59,24 +63,37 @@ func newContainerListCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-func (o *containerListOptions) wants(c client.ContainerInfo) bool {
-	_, encoded := client.ParseScheme(c.Scheme)
+func (o *containerListOptions) wants(c *ompb.ContainerInfo) bool {
+	_, encoded := client.ParseScheme(schemeOf(c))
 	switch {
-	case o.state != "" && !strings.EqualFold(o.state, c.State):
+	case o.state != "" && !strings.EqualFold(o.state, c.State.String()):
 		return false
 	case o.config.Scheme == client.SchemeAuto:
 		return encoded
 	case o.config.Scheme == client.SchemeNone:
 		return !encoded && (o.config.Replication == "" || o.config.Replication == c.Replication)
 	}
-	return o.config.Scheme == "" || o.config.Scheme == c.Scheme
+	return o.config.Scheme == "" || o.config.Scheme == schemeOf(c)
 }
 
+// schemeOf returns the scheme with which a container is encoded, or client.SchemeNone.
+func schemeOf(c *ompb.ContainerInfo) string { return ompb.SchemeOf(c.Encoding).String() }
+
+// replicaState returns the state of a replica, or "" if its datanode does not report the replica.
+func replicaState(r *ompb.ReplicaInfo) string {
+	if r.State == 0 {
+		return ""
+	}
+	return r.State.String()
+}
+
+func opStateOf(r *ompb.ReplicaInfo) string { return cmp.Or(r.NodeState, string(ompb.InService)) }
+
 // containers lists all containers.
-func containers(ctx context.Context, c cli.Nodes) cli.Pages[client.ContainerInfo, uint64] {
-	return cli.Pages[client.ContainerInfo, uint64]{
-		ID: func(c client.ContainerInfo) uint64 { return c.ID },
-		Fetch: func(after uint64, limit int) ([]client.ContainerInfo, bool, error) {
+func containers(ctx context.Context, c cli.Nodes) cli.Pages[*ompb.ContainerInfo, uint64] {
+	return cli.Pages[*ompb.ContainerInfo, uint64]{
+		ID: func(c *ompb.ContainerInfo) uint64 { return c.Id },
+		Fetch: func(after uint64, limit int) ([]*ompb.ContainerInfo, bool, error) {
 			return c.ListContainers(ctx, after, limit)
 		},
 	}
@@ -127,20 +144,21 @@ type replicaJSON struct {
 	Index     uint32 `json:"replicaIndex,omitempty"` // of a shard, from 1
 }
 
-func containerJSONOf(c client.ContainerInfo) containerJSON {
+func containerJSONOf(c *ompb.ContainerInfo) containerJSON {
 	var replicas []replicaJSON
 	for _, r := range c.Replicas {
-		j := replicaJSON{State: r.State, Datanode: r.Node, Member: r.Member, UsedBytes: r.UsedBytes,
-			Blocks: r.Blocks, Health: r.NodeHealth, OpState: r.NodeState}
+		j := replicaJSON{State: replicaState(r), Datanode: r.Node, Member: r.Member, UsedBytes: r.UsedBytes,
+			Blocks: r.Blocks, Health: r.NodeHealth, OpState: opStateOf(r)}
 		if r.Shard != nil {
 			j.Index = *r.Shard + 1
 		}
 		replicas = append(replicas, j)
 	}
 	return containerJSON{
-		State: c.State, StateEnterTime: cli.Time(c.Modified), CreationTime: cli.Time(c.Created),
-		ReplicationConfig: cli.NewReplicationJSON(c.Replication, c.Scheme), UsedBytes: c.UsedBytes,
-		NumberOfBlocks: c.Blocks, ContainerID: c.ID, Datanodes: c.Nodes, Open: c.State == "OPEN",
+		State:          c.State.String(),
+		StateEnterTime: cli.Time(time.Unix(0, c.ModifiedNs)), CreationTime: cli.Time(time.Unix(0, c.CreatedNs)),
+		ReplicationConfig: cli.NewReplicationJSON(c.Replication, schemeOf(c)), UsedBytes: c.UsedBytes,
+		NumberOfBlocks: c.Blocks, ContainerID: c.Id, Datanodes: c.Nodes, Open: c.State == dnpb.ContainerState_OPEN,
 		Health: c.Health, Fenced: c.Fenced, Replicas: replicas, WantedScheme: c.WantedScheme, WaitsFor: c.WaitsFor,
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func newContainerInfoCommand(s *cli.Session) *cobra.Command {
@@ -80,7 +81,7 @@ func nodesByID(ctx context.Context, c cli.Nodes) (map[string]client.NodeInfo, er
 
 // containerText returns Ozone's format without pipelines and sequence ids, which do not
 // exist here.
-func containerText(c client.ContainerInfo, known map[string]client.NodeInfo) string {
+func containerText(c *ompb.ContainerInfo, known map[string]client.NodeInfo) string {
 	var places []string
 	for _, id := range c.Nodes {
 		n, ok := known[id]
@@ -102,12 +103,12 @@ Blocks: %d
 Datanodes: [%s]
 Replicas: [%s]
 
-`, c.ID, c.State, cmp.Or(c.Health, "not judged while it is open"), replicationText(c), c.UsedBytes, c.Blocks,
+`, c.Id, c.State, cmp.Or(c.Health, "not judged while it is open"), replicationText(c), c.UsedBytes, c.Blocks,
 		strings.Join(places, ",\n"), strings.Join(replicas, ",\n"))
 }
 
 // replicationText says how a container is stored, and how it is going to be.
-func replicationText(c client.ContainerInfo) string {
+func replicationText(c *ompb.ContainerInfo) string {
 	name := func(scheme string) string {
 		if _, encoded := client.ParseScheme(scheme); encoded {
 			return "EC/" + scheme
@@ -115,14 +116,16 @@ func replicationText(c client.ContainerInfo) string {
 		return "RATIS/" + c.Replication
 	}
 	if c.WaitsFor == "" {
-		return name(c.Scheme)
+		return name(schemeOf(c))
 	}
-	return fmt.Sprintf("%s, to become %s: waiting %s", name(c.Scheme), name(c.WantedScheme), describeWait(c.WaitsFor))
+	return fmt.Sprintf("%s, to become %s: waiting %s", name(schemeOf(c)), name(c.WantedScheme),
+		describeWait(c.WaitsFor))
 }
 
-func replicaLine(r client.ReplicaInfo, known map[string]client.NodeInfo) string {
-	line := fmt.Sprintf("State: %s; Blocks: %d; Used Bytes: %d; Location: %s/%s (%s, %s)", cmp.Or(r.State, "not there"),
-		r.Blocks, r.UsedBytes, r.Node, cmp.Or(known[r.Node].Host, "unknown"), r.NodeHealth, r.NodeState)
+func replicaLine(r *ompb.ReplicaInfo, known map[string]client.NodeInfo) string {
+	line := fmt.Sprintf("State: %s; Blocks: %d; Used Bytes: %d; Location: %s/%s (%s, %s)",
+		cmp.Or(replicaState(r), "not there"), r.Blocks, r.UsedBytes,
+		r.Node, cmp.Or(known[r.Node].Host, "unknown"), r.NodeHealth, opStateOf(r))
 	if r.Shard != nil {
 		line += fmt.Sprintf("; ReplicaIndex: %d", *r.Shard+1) // as in Ozone
 	}

@@ -158,7 +158,7 @@ func remaining(all, chosen []client.NodeInfo) (remain int) {
 // replicas of a container.
 func enoughRemain(ctx context.Context, all, chosen []client.NodeInfo, c cli.Nodes) error {
 	remain, need := remaining(all, chosen), 1
-	err := containers(ctx, c).Each(func(info client.ContainerInfo) error {
+	err := containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {
 		if info.Replication != client.Three {
 			return nil
 		}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func newDatanodeStatusCommand(s *cli.Session) *cobra.Command {
@@ -45,8 +47,8 @@ func runDecommissionStatus(ctx context.Context, c cli.Nodes, out io.Writer) erro
 	}
 	inService := remaining(all, nil)
 	leaving := slices.DeleteFunc(all, func(n client.NodeInfo) bool { return n.OpState != opDecommissioning })
-	left := map[string][]client.ContainerInfo{}
-	err = containers(ctx, c).Each(func(info client.ContainerInfo) error {
+	left := map[string][]*ompb.ContainerInfo{}
+	err = containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {
 		for _, id := range info.Nodes {
 			left[id] = append(left[id], info)
 		}
@@ -67,11 +69,11 @@ func runDecommissionStatus(ctx context.Context, c cli.Nodes, out io.Writer) erro
 }
 
 // printWaits prints why containers still need a datanode, with up to five ids per reason.
-func printWaits(out io.Writer, left []client.ContainerInfo, inService int) {
+func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
 	kinds := map[string][]uint64{}
 	for _, c := range left {
 		kind := waitsFor(c, inService)
-		kinds[kind] = append(kinds[kind], c.ID)
+		kinds[kind] = append(kinds[kind], c.Id)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		ids, more := kinds[kind], ""
@@ -82,15 +84,15 @@ func printWaits(out io.Writer, left []client.ContainerInfo, inService int) {
 	}
 }
 
-func waitsFor(c client.ContainerInfo, inService int) string {
-	present, _ := client.ParseScheme(c.Scheme)
-	wanted, _ := client.ParseScheme(cmp.Or(c.WantedScheme, c.Scheme))
+func waitsFor(c *ompb.ContainerInfo, inService int) string {
+	present, _ := client.ParseScheme(schemeOf(c))
+	wanted, _ := client.ParseScheme(cmp.Or(c.WantedScheme, schemeOf(c)))
 	least := wanted // either scheme would free the datanode
 	if present.Shards() < wanted.Shards() {
 		least = present
 	}
 	switch {
-	case c.State == "OPEN" || c.State == "CLOSING":
+	case c.State == dnpb.ContainerState_OPEN || c.State == dnpb.ContainerState_CLOSING:
 		return "to be closed"
 	case c.Health == "MISSING":
 		return "without a replica on a living datanode"

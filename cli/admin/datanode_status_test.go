@@ -7,12 +7,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // shrinking has four datanodes, of which the first is being decommissioned, and one container.
 type shrinking struct {
 	cli.Nodes
-	container client.ContainerInfo
+	container *ompb.ContainerInfo
 }
 
 func (shrinking) ListNodes(context.Context) ([]client.NodeInfo, error) {
@@ -22,8 +23,8 @@ func (shrinking) ListNodes(context.Context) ([]client.NodeInfo, error) {
 	}, nil
 }
 
-func (s shrinking) ListContainers(context.Context, uint64, int) ([]client.ContainerInfo, bool, error) {
-	return []client.ContainerInfo{s.container}, false, nil
+func (s shrinking) ListContainers(context.Context, uint64, int) ([]*ompb.ContainerInfo, bool, error) {
+	return []*ompb.ContainerInfo{s.container}, false, nil
 }
 
 // The status says so if a decommission cannot finish because too few datanodes remain for a scheme.
@@ -36,8 +37,9 @@ func TestDecommissionWaitsForDatanodes(t *testing.T) {
 		{"rs-2-2-1024k", "rs-2-1-1024k", "1 to be copied: #7"},
 		{"none", "rs-2-2-1024k", "1 to be copied: #7"},
 	} {
-		cluster := shrinking{container: client.ContainerInfo{
-			ID: 7, Nodes: []string{"a"}, Health: "UNDER_REPLICATED", Scheme: c.scheme, WantedScheme: c.wanted,
+		scheme, _ := client.ParseScheme(c.scheme)
+		cluster := shrinking{container: &ompb.ContainerInfo{
+			Id: 7, Nodes: []string{"a"}, Health: "UNDER_REPLICATED", Encoding: scheme.Encoding(), WantedScheme: c.wanted,
 		}}
 		var out strings.Builder
 		if err := runDecommissionStatus(t.Context(), cluster, &out); err != nil || !strings.Contains(out.String(), c.want) {

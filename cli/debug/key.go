@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func newKeyCommand(s *cli.Session) *cobra.Command {
@@ -22,7 +22,7 @@ their containers.
 			if err != nil {
 				return err
 			}
-			containers, write := map[uint64]client.ContainerInfo{}, lines(s.Out)
+			containers, write := map[uint64]*ompb.ContainerInfo{}, lines(s.Out)
 			for _, l := range k.Locations() {
 				info, known := containers[l.Container]
 				if !known {
@@ -32,7 +32,7 @@ their containers.
 					containers[l.Container] = info
 				}
 				err := write.Encode(blockJSON{l.Container, l.Local, l.KeyOffset, l.Offset, l.Length, l.Nodes,
-					info.State, info.Health})
+					info.State.String(), info.Health})
 				if err != nil {
 					return err
 				}

@@ -12,9 +12,12 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -24,7 +27,7 @@ type fakeCluster struct {
 	openUsers
 	now        time.Time
 	nodes      []client.NodeInfo
-	containers []client.ContainerInfo
+	containers []*ompb.ContainerInfo
 	roles      client.Roles
 	report     client.ReplicationReport
 
@@ -412,32 +415,33 @@ func (f *fakeCluster) ListNodes(context.Context) ([]client.NodeInfo, error) {
 	return slices.Clone(f.nodes), nil
 }
 
-func (f *fakeCluster) ListContainers(_ context.Context, after uint64, limit int) ([]client.ContainerInfo, bool, error) {
-	rest := slices.DeleteFunc(slices.Clone(f.containers), func(c client.ContainerInfo) bool { return c.ID <= after })
+func (f *fakeCluster) ListContainers(_ context.Context, after uint64, limit int) ([]*ompb.ContainerInfo, bool, error) {
+	rest := slices.DeleteFunc(slices.Clone(f.containers), func(c *ompb.ContainerInfo) bool { return c.Id <= after })
 	if len(rest) > limit {
 		return rest[:limit], true, nil
 	}
 	return rest, false, nil
 }
 
-func (f *fakeCluster) GetContainer(_ context.Context, id uint64) (client.ContainerInfo, error) {
+func (f *fakeCluster) GetContainer(_ context.Context, id uint64) (*ompb.ContainerInfo, error) {
 	for _, c := range f.containers {
-		if c.ID == id {
+		if c.Id == id {
+			c = proto.CloneOf(c)
 			for _, n := range c.Nodes {
 				i := slices.IndexFunc(f.nodes, func(x client.NodeInfo) bool { return x.ID == n })
-				c.Replicas = append(c.Replicas, client.ReplicaInfo{Node: n, Member: true, State: c.State, UsedBytes: c.UsedBytes,
+				c.Replicas = append(c.Replicas, &ompb.ReplicaInfo{Node: n, Member: true, State: c.State, UsedBytes: c.UsedBytes,
 					Blocks: c.Blocks, NodeHealth: f.nodes[i].Health, NodeState: f.nodes[i].OpState})
 			}
 			return c, nil
 		}
 	}
-	return client.ContainerInfo{}, ozerr.New(ozerr.ContainerNotFound, "container %d does not exist", id)
+	return nil, ozerr.New(ozerr.ContainerNotFound, "container %d does not exist", id)
 }
 
 func (f *fakeCluster) CloseContainer(_ context.Context, id uint64) error {
 	for i := range f.containers {
-		if c := &f.containers[i]; c.ID == id && c.State == "OPEN" {
-			c.State = "CLOSING"
+		if c := f.containers[i]; c.Id == id && c.State == dnpb.ContainerState_OPEN {
+			c.State = dnpb.ContainerState_CLOSING
 			return nil
 		}
 	}

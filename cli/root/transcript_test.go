@@ -16,6 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Without the answer "yes" nothing is deleted and the command fails.
@@ -91,10 +93,13 @@ func testCluster() *fakeCluster {
 		})
 	}
 	id := func(i int) string { return f.nodes[i].ID }
-	f.containers = []client.ContainerInfo{
-		{ID: 1, State: "OPEN", Replication: "ONE", Nodes: []string{id(0)}, Created: f.now, Modified: f.now, UsedBytes: 4096, Blocks: 3},
-		{ID: 2, State: "CLOSED", Replication: "THREE", Nodes: []string{id(0), id(1), id(2)}, Created: f.now, Modified: f.now, UsedBytes: 5 << 30, Blocks: 99, Health: "UNDER_REPLICATED"},
-		{ID: 7, State: "CLOSED", Replication: "ONE", Nodes: []string{id(2)}, Created: f.now, Modified: f.now, Health: "MISSING"},
+	f.containers = []*ompb.ContainerInfo{
+		{Id: 1, State: dnpb.ContainerState_OPEN, Replication: "ONE", Nodes: []string{id(0)},
+			CreatedNs: f.now.UnixNano(), ModifiedNs: f.now.UnixNano(), UsedBytes: 4096, Blocks: 3},
+		{Id: 2, State: dnpb.ContainerState_CLOSED, Replication: "THREE", Nodes: []string{id(0), id(1), id(2)},
+			CreatedNs: f.now.UnixNano(), ModifiedNs: f.now.UnixNano(), UsedBytes: 5 << 30, Blocks: 99, Health: "UNDER_REPLICATED"},
+		{Id: 7, State: dnpb.ContainerState_CLOSED, Replication: "ONE", Nodes: []string{id(2)},
+			CreatedNs: f.now.UnixNano(), ModifiedNs: f.now.UnixNano(), Health: "MISSING"},
 	}
 	f.roles = client.Roles{SupportedLevel: 1, ClusterID: "c1", Roles: []client.Role{
 		{ID: "om1", Address: "host1:9862", Role: "LEADER"}, {ID: "om2", Address: "host2:9862", Role: "FOLLOWER"},

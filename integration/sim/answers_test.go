@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // believer is an operator who destroys whatever the store says it can do without.
@@ -127,7 +128,7 @@ func (b *believer) write() {
 func (b *believer) holdersOfNewCopies() (hosts []string) {
 	containers, _, err := b.admin.ListContainers(b.ctx(), 0, 1000)
 	b.must(err)
-	containers = slices.DeleteFunc(containers, func(c client.ContainerInfo) bool { return len(c.Nodes) != 3 })
+	containers = slices.DeleteFunc(containers, func(c *ompb.ContainerInfo) bool { return len(c.Nodes) != 3 })
 	nodes, err := b.admin.ListNodes(b.ctx())
 	b.must(err)
 	for _, n := range nodes {

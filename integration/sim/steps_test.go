@@ -198,9 +198,9 @@ func (e *episode) interruptDecommissioning() bool {
 }
 
 // containersOf returns the containers of which a datanode is a member, as far as om answers.
-func (e *episode) containersOf(node string) []client.ContainerInfo {
+func (e *episode) containersOf(node string) []*ompb.ContainerInfo {
 	all, _, _ := e.admin.ListContainers(e.ctx(), 0, 1000)
-	return slices.DeleteFunc(all, func(c client.ContainerInfo) bool { return !slices.Contains(c.Nodes, node) })
+	return slices.DeleteFunc(all, func(c *ompb.ContainerInfo) bool { return !slices.Contains(c.Nodes, node) })
 }
 
 // interruptBalancer makes the disk with the most data small, so that the balancer has something to do.

@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // cluster is a running cluster and its administrator.
@@ -85,7 +86,7 @@ func (c *cluster) replaceDatanode(ctx context.Context) (bytes uint64, took time.
 	if err != nil {
 		return 0, 0, err
 	}
-	id := slices.MaxFunc(containers, func(a, b client.ContainerInfo) int { return int(a.UsedBytes - b.UsedBytes) }).Nodes[0]
+	id := slices.MaxFunc(containers, func(a, b *ompb.ContainerInfo) int { return int(a.UsedBytes - b.UsedBytes) }).Nodes[0]
 	for _, container := range containers {
 		if slices.Contains(container.Nodes, id) {
 			bytes += container.UsedBytes

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -38,8 +39,8 @@ func (c *cluster) fill(ctx context.Context, bucket, scheme string, bytes uint64)
 	}
 	containers, _, err := c.om.ListContainers(ctx, 0, 0)
 	for _, container := range containers {
-		if container.State == "OPEN" {
-			err = errors.Join(err, c.om.CloseContainer(ctx, container.ID))
+		if container.State == dnpb.ContainerState_OPEN {
+			err = errors.Join(err, c.om.CloseContainer(ctx, container.Id))
 		}
 	}
 	if err != nil {
