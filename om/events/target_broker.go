@@ -60,7 +60,8 @@ func parseBroker(address string, trusted *x509.CertPool, options ...string) (*br
 }
 
 func tlsConfig(options url.Values, trusted *x509.CertPool) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted, InsecureSkipVerify: options.Get("verify") == "false"}
+	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted,
+		InsecureSkipVerify: options.Get("verify") == "false"}
 	if path := options.Get("cacertfile"); path != "" {
 		pem, err := os.ReadFile(path)
 		if err != nil {
