@@ -79,6 +79,9 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 		return p.index, p.term, nil
 	}
 	if err = write.wait(); err == nil {
+		err = db.repairManifest()
+	}
+	if err == nil {
 		err = db.syncFiles()
 	}
 	if err == nil {

@@ -79,6 +79,19 @@ func checkManifest(dir string) error {
 		ErrCorrupt, dir, len(manifest), length)
 }
 
+// repairManifest has our patch of badger write a damaged MANIFEST again, so that no note vouches for the damage.
+func (db *DB) repairManifest() error {
+	patched, ok := any(db.b).(interface{ RepairManifest() (bool, error) })
+	if !ok {
+		return nil
+	}
+	if repaired, err := patched.RepairManifest(); !repaired {
+		return err
+	}
+	db.manifest = openManifest{}
+	return db.trackManifest()
+}
+
 // syncFiles makes the logs and the manifest durable, and then writes the note.
 func (db *DB) syncFiles() error {
 	manifest, err := os.ReadFile(filepath.Join(db.dir, manifestName))

@@ -89,3 +89,56 @@ func TestTableWithCutManifest(t *testing.T) {
 		t.Fatalf("opened without the rows of its tables: %v", err)
 	}
 }
+
+// A checkpoint must not vouch for a MANIFEST that was damaged while the database was open.
+func TestManifestIsDamagedBeforeACheckpoint(t *testing.T) {
+	for name, harm := range map[string]func(path string) error{
+		"cut between changes": func(path string) error { return os.Truncate(path, manifestHead+changeHead) },
+		"cut in a change":     func(path string) error { return os.Truncate(path, 18) },
+		"flipped bit":         func(path string) error { flipBit(t, path, 18); return nil },
+		"deleted":             os.Remove,
+		"replaced by a copy": func(path string) error {
+			return atomicfile.ReplaceFile(path, file(t, filepath.Dir(path), manifestName), atomicfile.Sync)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, crashed := t.TempDir(), t.TempDir()
+			db := open(t, dir)
+			set(t, db, 1, "old", "in a table")
+			closed(t, db)
+			db = open(t, dir)
+			for index := uint64(2); index <= 3; index++ { // the second repair gives the same bytes as the first
+				set(t, db, index, "new", "in a log")
+				harmErr := harm(filepath.Join(dir, manifestName))
+				_, _, err := db.Barrier()
+				if err := errors.Join(harmErr, err, db.VerifyStart()); err != nil {
+					t.Error(err)
+				}
+			}
+			if err := errors.Join(os.CopyFS(crashed, os.DirFS(dir)), db.Close()); err != nil {
+				t.Fatal(err)
+			}
+			for _, dir := range []string{crashed, dir} {
+				db = open(t, dir)
+				if value(db, "old") != "in a table" || value(db, "new") != "in a log" {
+					t.Errorf("the rows are %q", all(db))
+				}
+				closed(t, db)
+			}
+		})
+	}
+}
+
+// The other directory may belong to another store, whose disk was mounted late.
+func TestNoCheckpointInAnotherDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "table")
+	db := open(t, dir)
+	defer db.Close()
+	set(t, db, 1, "key", "value")
+	if err := errors.Join(os.Rename(dir, dir+".moved"), os.CopyFS(dir, os.DirFS(dir+".moved"))); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := db.Barrier(); err == nil {
+		t.Error("the barrier has succeeded")
+	}
+}
