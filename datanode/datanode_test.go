@@ -441,7 +441,8 @@ func TestDirectoriesThatAreRefused(t *testing.T) {
 	}
 	remove := func(name string) func(t *testing.T, cfg datanode.Config) {
 		return func(t *testing.T, cfg datanode.Config) {
-			if err := os.Remove(filepath.Join(cfg.Dirs[1], name)); err != nil {
+			file := filepath.Join(cfg.Dirs[1], name)
+			if err := errors.Join(os.Remove(file+".copy"), os.Remove(file)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -508,7 +509,11 @@ func TestDamagedIDFilesAreRestored(t *testing.T) {
 				t.Fatal(err)
 			}
 			damage := func(what string, b []byte) {
-				if err := os.WriteFile(name, b, 0o600); err != nil {
+				err := os.Remove(name)
+				if b != nil {
+					err = os.WriteFile(name, b, 0o600)
+				}
+				if err != nil {
 					t.Fatal(err)
 				}
 				again, err := datanode.Open(cfg, nil, zerolog.Nop())
@@ -527,7 +532,8 @@ func TestDamagedIDFilesAreRestored(t *testing.T) {
 				flipped[at] ^= 1 << (at % 8)
 				damage(fmt.Sprintf("flip at %d", at), flipped)
 			}
-			damage("cut to nothing", nil)
+			damage("deletion", nil)
+			damage("cut to nothing", []byte{})
 			damage("cut in half", was[:len(was)/2])
 			if name == copied {
 				damage("too long to be read", append(bytes.Clone(was), make([]byte, 64<<10)...))

@@ -36,16 +36,14 @@ func IDOf(dir string) (string, error) {
 	return id.read(dir, nodeFile)
 }
 
-// read returns the trimmed content of an id file, "" if it does not exist. A file that
-// differs from its copy is damaged, and is restored. An empty file without a copy is an
+// read returns the trimmed content of an id file, "" if neither it nor its copy exists. A file that
+// is missing or differs from its copy is restored. An empty file without a copy is an
 // error: files are replaced atomically, so a crash cannot leave one. Only the list of
 // directories may be empty.
 func (id *identity) read(dir, name string) (string, error) {
 	b, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
-	if isNotExist(err) {
-		return "", nil
-	}
-	if err != nil {
+	missing := isNotExist(err)
+	if err != nil && !missing {
 		return "", err
 	}
 	text := strings.TrimSpace(string(b))
@@ -57,7 +55,7 @@ func (id *identity) read(dir, name string) (string, error) {
 			Str("has", saved).
 			Msg("restored a damaged file from its copy")
 		return saved, nil
-	case text == "" && name != dirsFile:
+	case text == "" && !missing && name != dirsFile:
 		return "", refused(dir, "%s is empty; %s", name, remedy)
 	}
 	return text, nil
@@ -73,8 +71,8 @@ func (id *identity) readCopy(dir, name string) string {
 	return ""
 }
 
-// write replaces an id file. It writes the copy first, which has no meaning without the
-// file.
+// write replaces an id file. It writes the copy first, from which the next start completes
+// an interrupted write.
 func (id *identity) write(dir, name, text string) error {
 	if slices.Contains(copiedFiles[:], name) {
 		if err := id.put(dir, name+copySuffix, crc32c.FormatLine(text)); err != nil {
