@@ -35,6 +35,9 @@ type logStore struct {
 	files  []io.Closer
 	purged uint64 // if the log was empty when it was opened: the last index that it had, 0 if none
 
+	segmentList fs.FileInfo // identifies the file that raft-wal has locked
+	retired     atomic.Bool // no write succeeds any more, see completeCopy
+
 	log     zerolog.Logger
 	covered atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
 	dropped atomic.Uint64 // how often GetLog has deleted a bad record
@@ -70,7 +73,10 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 		return nil, errors.Join(fmt.Errorf("open votes: %w", err), w.Close(), meta.Close())
 	}
 	s := newLogStore(w, v, fatal, w, meta) // raft-wal leaves meta open and locked
-	if s.purged, err = purgedIndex(dir, w, meta); err != nil {
+	if s.purged, err = purgedIndex(dir, w, meta); err == nil {
+		s.segmentList, err = os.Stat(filepath.Join(dir, metadb.FileName))
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), s.close())
 	}
 	return s, nil
@@ -139,6 +145,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	s.writing.Store(max(1, int64(s.age())))
 	err := s.writer.StoreLogs(checked)
 	s.writing.Store(0)
+	if s.retired.Load() { // after the write, so that completeCopy finds every entry whose write has succeeded
+		return errRetired
+	}
 	if err != nil {
 		s.fatal(fmt.Errorf("write raft log: %w", err))
 	}
