@@ -46,6 +46,21 @@ func (t *Target) Selects(key string, tags map[string]string, anyTags bool) (clas
 	return rule.GetStorageClass(), rule != nil
 }
 
+// Covers reports whether the target is meant to have a version or a delete marker of a key. A rule may leave out the
+// versions that are older than itself.
+func (t *Target) Covers(key string, o *Object) bool {
+	rule := replicationrule.Match(t.row, key, o.Meta.Tags, o.DeleteMarker)
+	return rule != nil && (rule.Existing || o.Generation > rule.Since) && (!o.DeleteMarker || rule.DeleteMarkers)
+}
+
+// Prefix returns a prefix of all keys that the rules select.
+func (t *Target) Prefix() string {
+	if rules := t.row.GetRules(); len(rules) == 1 {
+		return rules[0].Prefix
+	}
+	return ""
+}
+
 // SendsDeletions reports whether the rule for a key sends deletions of keys, and deletions of versions.
 func (t *Target) SendsDeletions(key string) (ofKeys, ofVersions bool) {
 	rule := replicationrule.Match(t.row, key, nil, true)

@@ -283,7 +283,7 @@ func TestReplicaIsUncheckedAfterARestore(t *testing.T) {
 	want("", http.StatusNotFound)
 	admin.run("replicate resync photos")
 	admin.run("replicate wait photos")
-	admin.run("replicate ls photos", "up to date")
+	admin.run("replicate ls photos", "nothing waits\n")
 	want("COMPLETED", http.StatusOK)
 	admin.awaitPassedCheck()
 }

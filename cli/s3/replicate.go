@@ -3,9 +3,7 @@ package s3
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,8 +39,10 @@ func NewReplicateCommand(s *cli.Session) *cobra.Command {
 			}),
 		onTargets("backlog <bucket> [<url>]", "List the changes that have failed or wait",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error { return printBacklog(ctx, s, c, t) }),
-		onTargets("wait <bucket> [<url>]", "Wait until no change waits, and fail if one could not be sent",
-			awaitTarget),
+		onTargets("wait <bucket> [<url>]", "Wait until no change waits, and fail if a target then differs",
+			func(ctx context.Context, c cli.Cluster, t client.Target) error {
+				return awaitTarget(ctx, c, t, differencePatience)
+			}),
 		onTargets("resync <bucket> [<url>]", "Compare all objects with their copies, and send what a target lacks",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
 				return s.Done(c.ResyncTarget(ctx, t.Source, t.ID), "The resync to %s/%s has begun.\n", t.URL, t.Bucket)
@@ -143,8 +143,12 @@ func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.T
 	return nil
 }
 
-// awaitTarget waits until no change waits for a target.
-func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target) error {
+// differencePatience is how long a version may differ from its copy before "ozone replicate wait" fails. A target that
+// replicates to this store needs up to ten seconds to notice that this store is back.
+const differencePatience = 15 * time.Second
+
+// awaitTarget waits until no change waits for a target, and then compares the target with its source.
+func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, patience time.Duration) error {
 	for name := t.URL + "/" + t.Bucket; ticks.Sleep(ctx, 100*time.Millisecond); {
 		now, _, err := c.ListUnsent(ctx, &t, true, nil)
 		switch {
@@ -156,26 +160,11 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target) error {
 		case now.Failed > 0:
 			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
 				now.Failed, name)
+		case now.Doubt != "":
+			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
 		default:
-			return ozerr.Wrap(ozerr.Unavailable, checkUnqueued(ctx, c, now), "%s", name)
+			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, now, patience), "%s", name)
 		}
 	}
 	return ctx.Err()
-}
-
-// checkUnqueued fails if a target may lack changes although none waits.
-func checkUnqueued(ctx context.Context, c cli.Cluster, t client.Target) error {
-	all, err := c.ListTargets(ctx, t.Source) // only this call reports lost deletions
-	switch {
-	case err != nil:
-		return err
-	case t.Doubt != "":
-		return errors.New(t.Doubt)
-	case slices.ContainsFunc(all, func(listed client.Target) bool { return listed.ID == t.ID && listed.LostDeletions }):
-		return errors.New("the target may still have versions whose deletions were evicted here before they were " +
-			"sent: compare the buckets, delete those versions there, then remove the target and add it again")
-	case t.LeftOut > 0:
-		return replication.CheckLeftOut(ctx, c, t)
-	}
-	return nil
 }

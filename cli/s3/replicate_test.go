@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"context"
 	"crypto/md5"
 	"fmt"
 	"strings"
@@ -57,11 +56,11 @@ func (s *sites) put(bucket, key, content string) {
 // wantResync checks that a wait fails before a resync, and succeeds after it.
 func (s *sites) wantResync(target client.Target) {
 	s.t.Helper()
-	if err := awaitTarget(s.t.Context(), s, target); err == nil || !strings.Contains(err.Error(), "replicate resync") {
+	if err := awaitTarget(s.t.Context(), s, target, 0); err == nil || !strings.Contains(err.Error(), "replicate resync") {
 		s.t.Errorf("while the target lacks an object: %v", err)
 	}
 	s.check(nil, s.ResyncTarget(s.t.Context(), target.Source, target.ID))
-	s.check(nil, awaitTarget(s.t.Context(), s, target))
+	s.check(nil, awaitTarget(s.t.Context(), s, target, 0))
 }
 
 // Site two is written during a failover. Site one gets the copies, and leaves them out for both of its targets.
@@ -75,8 +74,8 @@ func TestWaitFailsOnlyForTheTargetThatLacksCopies(t *testing.T) {
 			s.put("two", "key", "content")
 			s.put("two", "deleted", "content")
 			s.check(s.DeleteObjects(t.Context(), toOne.Source, []client.DeleteKey{{Key: "deleted"}}, ""))
-			s.check(nil, awaitTarget(t.Context(), s, toOne))
-			s.check(nil, awaitTarget(t.Context(), s, toTwo))
+			s.check(nil, awaitTarget(t.Context(), s, toOne, 0))
+			s.check(nil, awaitTarget(t.Context(), s, toTwo, 0))
 			s.wantResync(toThree)
 		})
 	}
@@ -98,22 +97,17 @@ func TestWaitFailsForWhatAnUndoneRuleHasMissed(t *testing.T) {
 	s.check(s.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket("two"), Key: "meanwhile"}, ""))
 }
 
-// afterEviction is a store that has evicted deletions which were not sent.
-type afterEviction struct{ *sites }
-
-func (s afterEviction) ListTargets(ctx context.Context, ref client.BucketRef) ([]client.Target, error) {
-	targets, err := s.sites.ListTargets(ctx, ref)
-	for i := range targets {
-		targets[i].LostDeletions = true
-	}
-	return targets, err
-}
-
-func TestWaitFailsAfterUnsentDeletionsWereEvicted(t *testing.T) {
+// Site two deletes an object. Site one gets the deletion, and does not send it on.
+func TestWaitFailsForADeletionThatWasNotSentOn(t *testing.T) {
 	t.Parallel()
-	s := newSites(t, true, "one", "two")
-	err := awaitTarget(t.Context(), afterEviction{s}, s.replicate("one", "two"))
-	if err == nil || !strings.Contains(err.Error(), "evicted") {
+	s := newSites(t, false, "one", "two", "three")
+	toOne, toTwo, toThree := s.replicate("two", "one"), s.replicate("one", "two"), s.replicate("one", "three")
+	s.put("one", "key", "content")
+	s.check(nil, awaitTarget(t.Context(), s, toTwo, 0))
+	s.check(nil, awaitTarget(t.Context(), s, toThree, 0))
+	s.check(s.DeleteObjects(t.Context(), toOne.Source, []client.DeleteKey{{Key: "key"}}, ""))
+	s.check(nil, awaitTarget(t.Context(), s, toOne, 0))
+	if err := awaitTarget(t.Context(), s, toThree, 0); err == nil || !strings.Contains(err.Error(), "only the target") {
 		t.Errorf("the wait has returned %v", err)
 	}
 }

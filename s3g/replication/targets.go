@@ -189,7 +189,7 @@ func setRules(ctx context.Context, store Store, ref client.BucketRef, doc []byte
 
 // Summary describes in one line what a target receives, and its progress.
 func Summary(t client.Target) string {
-	state := "up to date"
+	state := "nothing waits" // only Verify can tell that the target is up to date
 	switch {
 	case !t.Enabled:
 		return "no rule uses it"
@@ -197,8 +197,6 @@ func Summary(t client.Target) string {
 		state = fmt.Sprintf("copying existing objects, %d changes waiting", t.Waiting)
 	case !t.Oldest.IsZero():
 		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
-	case t.Doubt != "" || t.LeftOut > 0 || t.LostDeletions:
-		state = "nothing waits"
 	}
 	if t.Doubt != "" {
 		state += "; " + t.Doubt

@@ -1,0 +1,113 @@
+// An empty queue does not show that a target is like its source. Changes from other stores are not sent on, a restore
+// forgets what was sent, and clients can change the target. So only a comparison of both buckets can confirm a replica.
+
+package replication
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+// Source is the part of *client.Client with which Verify reads a bucket.
+type Source interface {
+	ListVersions(ctx context.Context, ref client.BucketRef, o client.VersionListOptions) (client.VersionListing, error)
+	GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
+	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
+}
+
+// verifier compares a bucket with one of its targets.
+type verifier struct {
+	source    Source
+	target    client.Target
+	remote    *s3client.Client
+	lifecycle *expiration.Config
+	patience  time.Duration
+	checks    *errgroup.Group
+}
+
+// Verify returns an error if the target is not what its rules make of the source. It lists both buckets, asks the
+// target about each version, and changes nothing. Call it when no change waits; the target must have its secret.
+// Later changes may be under way in either direction, so a difference counts only if it lasts for patience.
+func Verify(ctx context.Context, source Source, t client.Target, patience time.Duration) error {
+	v := &verifier{source: source, target: t, patience: patience, lifecycle: &expiration.Config{}}
+	doc, err := source.GetBucketDocument(ctx, t.Source, client.DocumentLifecycle, "")
+	if err == nil {
+		v.lifecycle, err = expiration.Decode(doc.Content)
+	}
+	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
+		return err
+	}
+	if v.remote, err = connect(t.TargetAddress, nil); err != nil {
+		return err
+	}
+	defer v.remote.Close()
+	v.remote.Replicates = true
+	v.checks, ctx = errgroup.WithContext(ctx)
+	v.checks.SetLimit(maxRequests)
+	v.checks.Go(func() error { return v.walkSource(ctx) })
+	v.checks.Go(func() error { return v.walkTarget(ctx) })
+	return v.checks.Wait()
+}
+
+// walkSource looks for versions that the target lacks.
+func (v *verifier) walkSource(ctx context.Context) error {
+	for next := (client.VersionListOptions{Prefix: v.target.Prefix(), Limit: page}); ; {
+		list, err := v.source.ListVersions(ctx, v.target.Source, next)
+		for _, o := range list.Versions {
+			if v.target.Versions || (o.Latest && !o.DeleteMarker) {
+				v.start(ctx, v.checkCopy, o.Key, o.VersionID)
+			}
+		}
+		if err != nil || !list.Truncated {
+			return err
+		}
+		next.AfterKey, next.AfterVersion = list.NextKey, list.NextVersion
+	}
+}
+
+// walkTarget looks for versions that only the target has.
+func (v *verifier) walkTarget(ctx context.Context) error {
+	options := minio.ListObjectsOptions{Prefix: v.target.Prefix(), Recursive: true, WithVersions: v.target.Versions,
+		FetchOwner: new(false)}
+	for o := range v.remote.Core.ListObjectsIter(ctx, v.target.Bucket, options) {
+		if o.Err != nil {
+			return fmt.Errorf("the target cannot be listed: %s", s3client.Describe(o.Err))
+		}
+		listed := s3client.Version{Key: o.Key, Size: o.Size, Date: o.LastModified, Marker: o.IsDeleteMarker}
+		if !v.mayHaveExpired(listed, !v.target.Versions) {
+			v.start(ctx, v.checkSurplus, o.Key, o.VersionID)
+		}
+	}
+	return ctx.Err() // minio-go ends a canceled listing without an error
+}
+
+// start repeats the check of a version in the background, until it succeeds or the patience ends.
+func (v *verifier) start(ctx context.Context, check func(context.Context, client.KeyRef) error, key, id string) {
+	ref := client.KeyRef{BucketRef: v.target.Source, Key: key}
+	if v.target.Versions {
+		ref.VersionID = cmp.Or(id, "null")
+	}
+	v.checks.Go(func() error {
+		for began := time.Now(); ; {
+			err := check(ctx, ref)
+			if err == nil {
+				return nil
+			}
+			if time.Since(began) >= v.patience || !ticks.Sleep(ctx, 250*time.Millisecond) {
+				return fmt.Errorf("%q, version %s: %w", key, cmp.Or(id, "null"), err)
+			}
+		}
+	})
+}

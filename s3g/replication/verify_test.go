@@ -1,0 +1,129 @@
+package replication_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
+)
+
+// wantVerdict compares the bucket with its target. The error must contain want; "" stands for no error.
+func (s *site) wantVerdict(want string) {
+	s.t.Helper()
+	s.settle(0)
+	target, _, err := s.store.Client().ListUnsent(s.ctx, new(s.target()), true, nil)
+	check(s.t, err)
+	err = replication.Verify(s.ctx, s.store.Client(), target, 0)
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		s.t.Errorf("the comparison has returned %v, want %q", err, want)
+	}
+}
+
+func TestVerifyAcceptsTrueCopies(t *testing.T) {
+	t.Parallel()
+	stores := map[string]func(testing.TB) *site{"MinIO": realMinIO, "ozone": func(t testing.TB) *site { return ozone(t) }}
+	for name, start := range stores {
+		for _, versions := range []struct{ source, target bool }{{true, true}, {true, false}, {false, false}} {
+			t.Run(fmt.Sprintf("%s %v %v", name, versions.source, versions.target), func(t *testing.T) {
+				from, to := ozone(t).create(versions.source), start(t).create(versions.target)
+				from.replicateTo(to.url)
+				from.write("", versions.target)
+				from.wantVerdict("")
+				from.change("", versions.target)
+				from.wantVerdict("")
+			})
+		}
+	}
+}
+
+func TestVerifyFindsWhatNoQueueShows(t *testing.T) {
+	t.Parallel()
+	for _, versions := range []bool{true, false} {
+		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {
+			from, to := ozone(t).create(versions), ozone(t).create(versions)
+			from.replicateTo(to.url)
+			id := from.put("key", "honest")
+			from.wantVerdict("")
+
+			to.tag("key", id, map[string]string{"other": "tag"})
+			from.wantVerdict("other tags")
+
+			byReplication := minio.RemoveObjectOptions{VersionID: id}
+			byReplication.Internal.ReplicationRequest = true
+			check(t, from.s3.RemoveObject(from.ctx, bucket, "key", byReplication))
+			from.wantVerdict("only the target has it")
+			to.remove("key", id)
+			id = from.put("key", "honest")
+			from.wantVerdict("")
+
+			forged := to.put("key", "forged") // as after a restore of the source
+			from.wantVerdict(`"key"`)
+			to.remove("key", forged)
+			to.remove("key", id)
+			from.wantVerdict("lacks it")
+		})
+	}
+}
+
+func TestVerifyFollowsTheRules(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(true), ozone(t).create(true)
+	target := from.replicateTo(to.url)
+	check(t, from.s3.RemoveBucketReplication(from.ctx, bucket))
+	check(t, replication.AddRule(from.ctx, from.store.Client(), target, replication.RuleOptions{Prefix: "in/", KeepsVersions: true}))
+	from.put("outside", "here")
+	to.put("outside", "there")
+	old := from.put("in/key", "old")
+	from.put("in/key", "new")
+	from.settle(0)
+	from.remove("in/key", old)
+	from.wantVerdict("")
+	to.put("in/key", "forged")
+	from.wantVerdict("another version is current")
+	from.remove("in/key", "")
+	from.wantVerdict("")
+	to.put("in/key", "forged")
+	from.wantVerdict("another version is current")
+}
+
+func TestVerifyAcceptsWhatHasExpiredHere(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(false), ozone(t).create(false)
+	from.replicateTo(to.url)
+	check(t, from.s3.SetBucketLifecycle(from.ctx, bucket, &lifecycle.Configuration{
+		Rules: []lifecycle.Rule{{ID: "week", Status: "Enabled", Expiration: lifecycle.Expiration{Days: 7}}}}))
+	to.put("old", "content", minio.PutObjectOptions{
+		Internal: minio.AdvancedPutOptions{SourceMTime: time.Now().AddDate(0, -1, 0), ReplicationRequest: true}})
+	from.wantVerdict("")
+	to.put("young", "content")
+	from.wantVerdict("only the target has it")
+}
+
+func TestVerifyAcceptsAppendsAndCopies(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(false), ozone(t).create(false)
+	from.replicateTo(to.url)
+	for key, size := range map[string]int{"small": 5, "large": 5 << 20} {
+		from.put(key, strings.Repeat("x", size))
+		offset := http.Header{"X-Amz-Write-Offset-Bytes": {fmt.Sprint(size)}}
+		address := must(from.s3.PresignHeader(from.ctx, http.MethodPut, bucket, key, time.Hour, nil, offset))(t)
+		req := must(http.NewRequestWithContext(from.ctx, http.MethodPut, address.String(), strings.NewReader("more")))(t)
+		req.Header = offset
+		resp := must(http.DefaultClient.Do(req))(t)
+		if check(t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
+			t.Fatal(resp.Status)
+		}
+	}
+	from.put("parts", strings.Repeat("x", 6<<20), minio.PutObjectOptions{PartSize: 5 << 20})
+	for _, key := range []string{"small", "large", "parts"} {
+		must(from.s3.Client.CopyObject(from.ctx, minio.CopyDestOptions{Bucket: bucket, Object: "copy of " + key},
+			minio.CopySrcOptions{Bucket: bucket, Object: key}))(t)
+	}
+	from.wantVerdict("")
+}

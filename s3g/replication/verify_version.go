@@ -1,0 +1,155 @@
+// What counts as a difference between a version and its copy.
+
+package replication
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
+)
+
+const (
+	errLacking = refusal(`the target lacks it or has other content: "ozone replicate resync" sends it`)
+	errSurplus = refusal("only the target has it: delete it there, or copy it here. If the target replicates to " +
+		"this bucket, wait there first")
+	errOtherCurrent = refusal("another version is current at the target: delete that version there, or write the " +
+		"right one here. If the target replicates to this bucket, wait there first")
+	errAttributes = refusal("the target has other tags or weaker locks: set the right ones here")
+)
+
+// checkCopy returns an error unless the target has a version of the source, or is not meant to have it.
+func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
+	o, found, err := v.atSource(ctx, ref)
+	changedSince := o.ReplicationStatus == "PENDING"
+	if !found || changedSince || !v.target.Covers(ref.Key, &o) {
+		return err
+	}
+	there, found, err := v.atTarget(ctx, ref)
+	ours := &version{Version: describeObject(o), stored: o}
+	switch {
+	case err != nil:
+		return err
+	case !found && o.DeleteMarker && !o.Imported && v.mayHaveExpired(s3client.Version{Key: ref.Key}, true):
+		// A lifecycle rule may have added the marker. checkCurrent looks at the object that it hides.
+	case !found || there.Marker != o.DeleteMarker:
+		return errLacking
+	case o.DeleteMarker:
+	case !v.sameContent(ours, there):
+		return errLacking
+	default:
+		err = v.checkAttributes(ctx, ours.Version, there)
+	}
+	if err == nil && v.target.Versions && (o.Latest || o.DeleteMarker) {
+		return v.checkCurrent(ctx, ref, o.DeleteMarker)
+	}
+	return err
+}
+
+// sameContent compares the ETags, unless a true copy may have another one.
+func (v *verifier) sameContent(ours *version, there s3client.Version) bool {
+	otherParts := len(ours.parts()) != len(ours.stored.Parts)
+	// The ETag of another store need not be an MD5. If nothing was left out, the sender has compared the content.
+	foreignETag := ours.stored.Imported && v.target.LeftOut == 0
+	sameETag := ours.ETag == there.ETag || there.Encrypted() || otherParts || foreignETag
+	// A copy without an id is dated on arrival, so an older one is not a copy of this version.
+	mayBeCopy := ours.ETag == there.ETag || there.HasID() || !ours.stored.Imported || ours.mayBeNewer(there)
+	return sameETag && mayBeCopy && ours.sameForm(there) && (there.HasID() || ours.sameMetadata(there))
+}
+
+// checkAttributes compares the tags and the locks.
+func (v *verifier) checkAttributes(ctx context.Context, ours, there s3client.Version) (err error) {
+	if len(ours.Tags) > 0 || there.Tagged {
+		if there.Tags, err = v.remote.ReadTags(ctx, there); err != nil {
+			return unanswered(err)
+		}
+	}
+	retention := ours.Retention.At(time.Now())
+	weaker := retention.Until.Sub(there.Retention.Until) >= time.Second ||
+		(retention.Mode == "COMPLIANCE" && there.Retention.Mode != retention.Mode)
+	if weaker || (ours.Held() && !there.Held()) || !maps.Equal(ours.Tags, there.Tags) {
+		return errAttributes
+	}
+	return nil
+}
+
+// checkCurrent returns an error unless a client of the target gets the version, or nothing if it is a delete marker.
+func (v *verifier) checkCurrent(ctx context.Context, ref client.KeyRef, marker bool) error {
+	if marker { // om does not say whether a marker is the newest version
+		current := client.KeyRef{BucketRef: ref.BucketRef, Key: ref.Key}
+		if _, err := v.source.GetObject(ctx, current, ""); !storage.Absent(err) {
+			return err
+		}
+	}
+	key := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key}
+	h, err := v.remote.Send(ctx, key.Request(http.MethodHead, ""))
+	absent := s3client.Status(err) == http.StatusNotFound
+	switch id := cmp.Or(h.Get("X-Amz-Version-Id"), "null"); {
+	case err != nil && !absent:
+		return unanswered(err)
+	case marker && (absent || v.mayHaveExpired(key.DescribedBy(h), true)):
+		return nil
+	case absent || versionid.Dashed(id) != versionid.Dashed(ref.VersionID):
+		return errOtherCurrent
+	}
+	return nil
+}
+
+// checkSurplus returns an error if only the target has a version, although its rules send deletions.
+func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
+	ofKeys, ofVersions := v.target.SendsDeletions(ref.Key)
+	if (v.target.Versions && !ofVersions) || (!v.target.Versions && !ofKeys) {
+		return nil
+	}
+	if _, found, err := v.atSource(ctx, ref); found || err != nil {
+		return err
+	}
+	if _, found, err := v.atTarget(ctx, ref); !found {
+		return err
+	}
+	return errSurplus
+}
+
+// mayHaveExpired reports whether a lifecycle rule of the source is due for a version of the target, taken as a current
+// version or as a noncurrent one. The deletions of such rules are not replicated.
+func (v *verifier) mayHaveExpired(there s3client.Version, current bool) bool {
+	due := func(latest bool) bool {
+		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: there.Key, Size: uint64(there.Size),
+			TagsUnknown: true, Modified: there.Date, DeleteMarker: there.Marker, Latest: latest, Only: latest,
+			NoncurrentSince: there.Date, Newer: math.MaxInt32}, expiration.Calendar{})
+		return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
+	}
+	return due(current) || (there.Marker && due(true))
+}
+
+// atSource looks up a version. A delete marker counts as found only if the target gets versions.
+func (v *verifier) atSource(ctx context.Context, ref client.KeyRef) (_ client.Object, found bool, _ error) {
+	o, err := v.source.GetObject(ctx, ref, "")
+	if storage.Absent(err) {
+		return o, o.DeleteMarker && v.target.Versions, nil
+	}
+	return o, err == nil, err
+}
+
+// atTarget looks up the copy of a version.
+func (v *verifier) atTarget(ctx context.Context, ref client.KeyRef) (_ s3client.Version, found bool, _ error) {
+	name := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key, ID: versionid.Dashed(ref.VersionID)}
+	there, err := v.remote.Head(ctx, name)
+	if err != nil && s3client.Status(err) != http.StatusNotFound {
+		return there, false, unanswered(err)
+	}
+	return there, err == nil, nil
+}
+
+func unanswered(err error) error {
+	return fmt.Errorf("the target does not say what it has: %s", s3client.Describe(err))
+}
