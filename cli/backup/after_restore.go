@@ -30,35 +30,40 @@ interrupted.
   ozone backup wait && umount /mnt/usb`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
-				if err := store.Client.FillDisks(cmd.Context()); err != nil {
-					return err
-				}
-				var bar cli.Progress
-				defer func() { bar.Close() }()
-				for worked := (time.Time{}); ; {
-					state, err := store.Client.BackupState(cmd.Context(), &ompb.GetBackupState{})
-					all := state.GetRestore().GetBytes()
-					switch {
-					case err != nil:
-						return err
-					case state.Restore == nil:
-						return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
-					case !state.Restoring:
-						bar.Close()
-						return reportEnd(cmd.Context(), s, store.Client)
-					case worked.IsZero():
-						bar, worked = cli.NewProgress(s.Err, int64(all), "restoring"), time.Now()
-					case state.Trouble == "":
-						worked = time.Now()
-					case time.Since(worked) > patience:
-						return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
-					}
-					if bar.Set(int64(all - min(all, state.BytesLeft))); !ticks.Sleep(cmd.Context(), time.Second/2) {
-						return cmd.Context().Err()
-					}
-				}
+				return Wait(cmd.Context(), s, store.Client)
 			})
 		},
+	}
+}
+
+// Wait fills the disks of a restored store, and returns nil when the store does not need the backup any more.
+func Wait(ctx context.Context, s *cli.Session, c *client.Client) error {
+	if err := c.FillDisks(ctx); err != nil {
+		return err
+	}
+	var bar cli.Progress
+	defer func() { bar.Close() }()
+	for worked := (time.Time{}); ; {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
+		all := state.GetRestore().GetBytes()
+		switch {
+		case err != nil:
+			return err
+		case state.Restore == nil:
+			return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+		case !state.Restoring:
+			bar.Close()
+			return reportEnd(ctx, s, c)
+		case worked.IsZero():
+			bar, worked = cli.NewProgress(s.Err, int64(all), "restoring"), time.Now()
+		case state.Trouble == "":
+			worked = time.Now()
+		case time.Since(worked) > patience:
+			return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
+		}
+		if bar.Set(int64(all - min(all, state.BytesLeft))); !ticks.Sleep(ctx, time.Second/2) {
+			return ctx.Err()
+		}
 	}
 }
 
@@ -114,9 +119,9 @@ func awaitCopies(ctx context.Context, s *cli.Session, c statusSource) error {
 func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	lost := func(client.MissingObject) error {
 		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
-			`"ozone admin container report" lists them. If a disk has failed during the restore, bring it back or `+
-			`restore again. Otherwise the backup lacks them, and "ozone backup verify" lists the `+
-			"damaged files. Put good copies of those back: the store reads them within an hour, or after a restart")
+			`"ozone admin container report" lists them. If a disk has failed, the store fetches them again: keep `+
+			`the backup, and repeat this command. Otherwise the backup lacks them, and "ozone backup verify" lists `+
+			"the damaged files. Put good copies back: the store reads them within an hour, or after a restart")
 	}
 	again := true
 	_, err := awaitChecks(ctx, s, c)

@@ -379,5 +379,35 @@ func (p *plan) check(c evaluation.Container, running *check) {
 		}
 		now.steps = append(now.steps, s)
 	}
+	if running.backup != nil && !p.fetchAgain(c, running) {
+		now.more = true
+	}
 	p.checks = append(p.checks, now)
+}
+
+// fetchAgain plans to read a container from the backup a second time, because the datanodes to which it was restored
+// have died. It returns false if that has to wait for other orders.
+func (p *plan) fetchAgain(c evaluation.Container, running *check) bool {
+	if !c.Info.Fenced || c.Arriving > 0 || evaluation.Evaluate(c).Health != evaluation.Missing {
+		return true // a restore fences all of its containers
+	}
+	first := len(p.steps)
+	for i, shard := range c.Shards {
+		if shard.Node.Health == fleet.Dead && !slices.Contains(c.Rebuilding, i) {
+			p.rebuild(&c, evaluation.Action{Kind: evaluation.Rebuild, Encoding: c.Info.Encoding, Shard: i,
+				Replaces: shard.Node.ID})
+		}
+	}
+	alive := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
+	if c.Info.Encoding == nil && !slices.ContainsFunc(c.Members(), alive) {
+		a := evaluation.Action{Kind: evaluation.Copy} // the dead members stay, because the backup may lack blocks
+		if a.Node = p.target(c, a, c.Info.UsedBytes); a.Node != "" {
+			p.reconcile(&step{Action: a, container: c.Info.Id, bytes: c.Info.UsedBytes})
+		}
+	}
+	limited := slices.ContainsFunc(p.targets, func(n fleet.Candidate) bool { return !p.room(n.ID, "", 1) })
+	for _, s := range p.steps[first:] {
+		s.check, s.sources = running, append(s.sources, source{Node: running.backup})
+	}
+	return !limited
 }
