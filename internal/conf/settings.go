@@ -281,8 +281,9 @@ var keys = []Key{
 			"It can be replaced without a restart. For several host names, separate several files by commas."},
 	{Name: "mini.s3g.tls.key.file", Kind: KindString, Default: "",
 		Doc: "Private key (PEM) of the certificate in mini.s3g.tls.cert.file, or one for each."},
-	{Name: "mini.stop.timeout", Kind: KindDuration, Default: "20s", Min: "1ms", Max: "1d", Unstable: true,
-		Doc: "How long a server may take to shut down. After that, it exits anyway."},
+	{Name: "mini.stop.timeout", Kind: KindDuration, Default: "20s", Min: "1ms", Max: "1d",
+		Doc: "How long a server may take to shut down. After that, it exits anyway. S3 requests in progress get " +
+			"half of this time."},
 	{Name: "mini.tls.authorities.dir", Kind: KindString, Default: "",
 		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for notification " +
 			"targets, identity providers, Vault and the audit webhook."},
