@@ -50,17 +50,17 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 	if len(points) == 0 {
 		return nil, nil, cmp.Or(cmp.Or(slices.Collect(maps.Values(junk))...), ErrNoSuchPoint)
 	}
-	chosen, warnings, err := chooseByTime(points, wish.At)
+	order, err := readSuccession(ctx, at, points)
+	if err != nil {
+		return nil, nil, err
+	}
+	chosen, warnings, err := chooseUpTo(points, order, wish.At)
 	if err != nil {
 		return nil, nil, err
 	}
 	point, damage, err := Newest(ctx, at, points[:slices.Index(points, chosen)+1])
 	if err != nil || point == nil {
 		return nil, nil, cmp.Or(err, cmp.Or(damage...), ErrNoSuchPoint)
-	}
-	if later, ok := lastAfterRestore(points, chosen); ok {
-		warnings = append(warnings, fmt.Errorf("this point is of a restored store, and lacks what its original has "+
-			"written after that restore, up to point %s", later.ShortName()))
 	}
 	for _, p := range all {
 		newer := comparePoints(p, chosen) > 0 || p.Time.After(chosen.Time)
@@ -74,21 +74,9 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 	return point, warnings, nil
 }
 
-// lastAfterRestore returns the last point that an older lineage added after the chosen point's store
-// was restored, but not after the chosen point. This can happen if the original store was idle during
-// "ozone backup resume", and wrote again before the restored store made its first point.
-func lastAfterRestore(points []Point, chosen Point) (_ Point, found bool) {
-	for _, p := range slices.Backward(points) {
-		if p.chain.recovery < chosen.chain.recovery && p.Time.After(chosen.Recovery()) && !p.Time.After(chosen.Time) {
-			return p, true
-		}
-	}
-	return Point{}, false
-}
-
-// chooseByTime returns the last point at or before limit. A zero limit means no limit. A lineage supersedes
+// chooseUpTo returns the last point at or before limit. A zero limit means no limit. A lineage supersedes
 // older lineages, unless they added points after it began.
-func chooseByTime(points []Point, limit time.Time) (_ Point, warnings []error, _ error) {
+func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, warnings []error, _ error) {
 	if slices.ContainsFunc(points, Point.InFuture) {
 		warnings = append(warnings, errors.New("some points have a date in the future, so a clock is or was wrong"))
 	}
@@ -98,7 +86,11 @@ func chooseByTime(points []Point, limit time.Time) (_ Point, warnings []error, _
 			if youngest == nil {
 				youngest = lineage
 			}
-			if sameLineage(p, youngest[0]) || p.Time.After(youngest[0].Time) {
+			// If the point after p is beyond the limit but older than the youngest lineage, a clock was wrong.
+			misdated := slices.ContainsFunc(lineage, func(later Point) bool {
+				return later.serial > p.serial && !later.InFuture() && order.supersedes(youngest[0], later)
+			})
+			if misdated || !order.supersedes(youngest[0], p) {
 				candidates = append(candidates, p)
 			}
 		}
@@ -108,9 +100,10 @@ func chooseByTime(points []Point, limit time.Time) (_ Point, warnings []error, _
 		return Point{}, nil, ErrNoSuchPoint
 	case len(candidates) == 1:
 		return candidates[0], warnings, nil
-	case sameLineage(candidates[0], candidates[1]):
+	case sameLineage(candidates[0], candidates[1]) || order.supersedes(candidates[0], candidates[1]):
 		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several points fit that time", candidates}
-	case len(candidates) == 2 && !limit.IsZero() && wroteAlone(youngest, points):
+	case len(candidates) == 2 && !limit.IsZero() && candidates[1].Time.After(candidates[0].Time) &&
+		wroteAlone(youngest, points):
 		// The original store wrote nothing while the restored store was writing, so the time identifies one lineage.
 		return candidates[1], append(warnings, fmt.Errorf("this point is of the original store. A restored copy had "+
 			"written to the backup before, up to point %s", candidates[0].ShortName())), nil

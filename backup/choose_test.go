@@ -18,28 +18,33 @@ func daysAgo(now time.Time, recovery uint64, days ...int) (points []Point) {
 	return points
 }
 
-func TestChooseByTime(t *testing.T) {
+func TestChooseUpTo(t *testing.T) {
 	const newest, refused = 0, 0
 	now := time.Now()
 	for name, x := range map[string]struct {
 		original, restored []int
-		at, want           int // days ago
+		seen               uint64 // the serial number of the last point before the restore
+		at, want           int    // days ago
 	}{
-		"a restored store follows its original": {[]int{9, 8}, []int{7, 6}, newest, 6},
-		"before the restore":                    {[]int{9, 8}, []int{7, 6}, 8, 8},
-		"the original has gone on":              {[]int{9, 5}, []int{7, 6}, newest, refused},
-		"a time after a rehearsal":              {[]int{9, 5}, []int{7, 6}, 4, 5},
-		"both write":                            {[]int{9, 6}, []int{7, 5}, newest, refused},
-		"a time at which both write":            {[]int{9, 6, 4}, []int{7, 5}, 3, refused},
-		"the clock was ahead":                   {[]int{9, -365, 7, 5}, nil, 6, 7},
-		"the newest point has an old date":      {[]int{9, 8, 999}, nil, newest, 999},
-		"the clock was behind":                  {[]int{9, 7, 999, 5}, nil, 8, refused},
+		"a restored store follows its original": {[]int{9, 8}, []int{7, 6}, 1, newest, 6},
+		"before the restore":                    {[]int{9, 8}, []int{7, 6}, 1, 8, 8},
+		"the original has gone on":              {[]int{9, 5}, []int{7, 6}, 0, newest, refused},
+		"a time after a rehearsal":              {[]int{9, 5}, []int{7, 6}, 0, 4, 5},
+		"it has gone on with a slow clock":      {[]int{9, 8}, []int{7, 6}, 0, newest, refused},
+		"the copy has a slow clock":             {[]int{5, 3}, []int{7, 6}, 1, newest, 6},
+		"a time that the slow copy has seen":    {[]int{5, 3}, []int{7, 6}, 1, 4, refused},
+		"both write":                            {[]int{9, 6}, []int{7, 5}, 0, newest, refused},
+		"a time at which both write":            {[]int{9, 6, 4}, []int{7, 5}, 0, 3, refused},
+		"the clock was ahead":                   {[]int{9, -365, 7, 5}, nil, 0, 6, 7},
+		"the newest point has an old date":      {[]int{9, 8, 999}, nil, 0, newest, 999},
+		"the clock was behind":                  {[]int{9, 7, 999, 5}, nil, 0, 8, refused},
 	} {
 		var limit time.Time
 		if x.at != newest {
 			limit = now.Add(-time.Duration(x.at) * day)
 		}
-		got, _, err := chooseByTime(append(daysAgo(now, 0, x.original...), daysAgo(now, 1, x.restored...)...), limit)
+		got, _, err := chooseUpTo(append(daysAgo(now, 0, x.original...), daysAgo(now, 1, x.restored...)...),
+			succession{1: {0: x.seen}}, limit)
 		_, ambiguous := errors.AsType[*AmbiguousError](err)
 		if ambiguous != (x.want == refused) || (!ambiguous && now.Sub(got.Time) != time.Duration(x.want)*day) {
 			t.Errorf("%s: %v ago, %v", name, now.Sub(got.Time), err)

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,6 +42,48 @@ func LastPoints(ctx context.Context, at *place.Place, points []Point) (last []Po
 		last = append(last, lineage[len(lineage)-1])
 	}
 	return last, err
+}
+
+// supersededBy returns backuppb.Point.Supersedes for the next point. A restored store supersedes the points that its
+// restore has seen, and a store with recovered metadata those that it has written before.
+func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
+	serials := map[uint64]uint64{}
+	if restored == nil || restored.Recovery != next.chain.recovery {
+		maps.Copy(serials, w.supersedes)
+		if !sameLineage(w.last, next) {
+			serials[w.last.chain.recovery] = w.last.serial
+		}
+		return serials
+	}
+	for _, name := range restored.LastPoints {
+		if p, ok := parsePoint(name, 0); ok {
+			serials[p.chain.recovery] = p.serial
+		}
+	}
+	return serials
+}
+
+// succession has backuppb.Point.Supersedes for each lineage, by its recovery.
+type succession map[uint64]map[uint64]uint64
+
+// readSuccession reads the last point of each lineage but the oldest. The points must be genuine, and at least one.
+func readSuccession(ctx context.Context, at *place.Place, points []Point) (succession, error) {
+	s := succession{}
+	for _, lineage := range lineages(points)[1:] {
+		last := lineage[len(lineage)-1]
+		file, err := readPoint(ctx, at, last.Name(), last.size)
+		if err != nil && !errors.Is(err, place.ErrDamaged) {
+			return nil, err
+		}
+		s[last.chain.recovery] = file.GetSupersedes()
+	}
+	return s, nil
+}
+
+// supersedes reports whether the lineage of young began when old had been written.
+func (s succession) supersedes(young, old Point) bool {
+	serial, known := s[young.chain.recovery][old.chain.recovery]
+	return known && old.serial <= serial
 }
 
 // noticeSuccessor fails if a restored copy of the store has begun to write to the backup. It usually takes one request.

@@ -86,6 +86,8 @@ type Writer struct {
 	chains     map[chain]bool  // that this Writer has begun
 	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
+	supersedes map[uint64]uint64 // see backuppb.Point
+
 	sent, needed atomic.Uint64
 }
 
@@ -140,7 +142,7 @@ func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	base := newest.Files[0]
 	w.at.Expect(newest.Name())
 	w.last, w.catalog, w.keyVersion = newest.Point, NewCatalog(newest.Packs()), base.KeyVersion
-	w.index, w.began = newest.own().Index, newest.began
+	w.index, w.began, w.supersedes = newest.own().Index, newest.began, newest.own().Supersedes
 	if newest.own().Lost == 0 && !newest.InFuture() {
 		w.complete = newest.Time
 	}
@@ -282,6 +284,7 @@ func (w *Writer) withChanges(ctx context.Context,
 func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
 	metadata io.Reader) error {
 	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
+	file.Supersedes = w.supersededBy(point, r.Restore)
 	size, err := w.writeMetadata(ctx, point, file, metadata)
 	if err != nil {
 		return err
@@ -320,7 +323,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if err := w.commit(ctx, point, file); err != nil {
 		return err
 	}
-	w.catalog, w.excess, w.unsaved, w.lost = catalog, excess, 0, lost
+	w.catalog, w.excess, w.unsaved, w.lost, w.supersedes = catalog, excess, 0, lost, file.Supersedes
 	w.advanceTo(point, h)
 	w.removeProgress(ctx)
 	return nil

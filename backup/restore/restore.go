@@ -67,7 +67,7 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		return Result{}, err
 	}
 	defer z.Close()
-	e := &edit{Options: o, point: point, last: last, now: time.Now(), catalog: backup.NewCatalog(present)}
+	e := &edit{Options: o, point: point, last: last, now: beginning(last), catalog: backup.NewCatalog(present)}
 	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
 		switch e.apply(tx); {
 		case tx.Err() != nil:
@@ -79,6 +79,17 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		return nil
 	})
 	return e.Result, err
+}
+
+// beginning returns the time that numbers the new lineage. It follows the other lineages even if a clock is wrong.
+func beginning(last []backup.Point) time.Time {
+	now := time.Now()
+	for _, p := range last {
+		if next := p.Recovery().Add(time.Microsecond); next.After(now) {
+			now = next
+		}
+	}
+	return now
 }
 
 // metadata reads the compressed metadata of consecutive points.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -78,8 +77,21 @@ func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
 		restored.awaitBackup(3 * time.Minute)
 
 		at, points = v.points()
-		if _, warnings, err := backup.Choose(v.ctx(), at, points, backup.Wish{}); !strings.Contains(fmt.Sprint(warnings), late) {
-			v.t.Errorf("point %s is not named: %v, %v", late, warnings, err)
+		_, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{})
+		if ambiguous, ok := errors.AsType[*backup.AmbiguousError](err); !ok || ambiguous.Candidates[1].ShortName() != late {
+			v.t.Errorf("point %s is not named: %v", late, err)
+		}
+
+		// The next restore has seen both lineages, and supersedes them.
+		restored.close()
+		at, points = v.points()
+		third := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		third.must(third.admin.ResumeAfterRestore(third.ctx()))
+		third.store("third", 100)
+		third.awaitBackup(3 * time.Minute)
+		at, points = v.points()
+		if point, _, err := backup.Choose(v.ctx(), at, points, backup.Wish{}); err != nil || point.Point != points[len(points)-1] {
+			v.t.Errorf("the newest point was not chosen: %v", err)
 		}
 	})
 }

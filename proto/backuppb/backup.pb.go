@@ -107,6 +107,8 @@ type Point struct {
 	Lost        uint64  `protobuf:"varint,11,opt,name=lost,proto3" json:"lost,omitempty"`                               // pieces that the point lacks, because the store could not read them
 	IntervalNs  int64   `protobuf:"varint,14,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"` // after which the writer makes its next round; 0: it has no schedule
 	Stopped     bool    `protobuf:"varint,15,opt,name=stopped,proto3" json:"stopped,omitempty"`                         // the writer made this point while it was stopping, and served no clients any more
+	// The serial number of the last point of each older lineage, by its recovery, when this lineage began.
+	Supersedes map[uint64]uint64 `protobuf:"bytes,16,rep,name=supersedes,proto3" json:"supersedes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Only in a base:
 	Secure         bool   `protobuf:"varint,7,opt,name=secure,proto3" json:"secure,omitempty"`
 	SecretKey      []byte `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`                // om's, in secure mode
@@ -211,6 +213,13 @@ func (x *Point) GetStopped() bool {
 		return x.Stopped
 	}
 	return false
+}
+
+func (x *Point) GetSupersedes() map[uint64]uint64 {
+	if x != nil {
+		return x.Supersedes
+	}
+	return nil
 }
 
 func (x *Point) GetSecure() bool {
@@ -428,7 +437,7 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
 	"\x06sealed\x18\x03 \x01(\fR\x06sealed\x12\x1a\n" +
-	"\breplaces\x18\x04 \x03(\fR\breplaces\"\xd4\x03\n" +
+	"\breplaces\x18\x04 \x03(\fR\breplaces\"\xd8\x04\n" +
 	"\x05Point\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
@@ -439,7 +448,10 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x04lost\x18\v \x01(\x04R\x04lost\x12\x1f\n" +
 	"\vinterval_ns\x18\x0e \x01(\x03R\n" +
 	"intervalNs\x12\x18\n" +
-	"\astopped\x18\x0f \x01(\bR\astopped\x12\x16\n" +
+	"\astopped\x18\x0f \x01(\bR\astopped\x12C\n" +
+	"\n" +
+	"supersedes\x18\x10 \x03(\v2#.ozone.backup.Point.SupersedesEntryR\n" +
+	"supersedes\x12\x16\n" +
 	"\x06secure\x18\a \x01(\bR\x06secure\x12\x1d\n" +
 	"\n" +
 	"secret_key\x18\b \x01(\fR\tsecretKey\x12'\n" +
@@ -449,7 +461,10 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"verifiedNs\x12\x17\n" +
 	"\akeep_ns\x18\f \x01(\x03R\x06keepNs\x12\x1f\n" +
 	"\vkey_version\x18\r \x01(\tR\n" +
-	"keyVersion\"\xa1\x01\n" +
+	"keyVersion\x1a=\n" +
+	"\x0fSupersedesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x01\n" +
 	"\x04Pack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12%\n" +
@@ -476,22 +491,24 @@ func file_backuppb_backup_proto_rawDescGZIP() []byte {
 	return file_backuppb_backup_proto_rawDescData
 }
 
-var file_backuppb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_backuppb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_backuppb_backup_proto_goTypes = []any{
 	(*Key)(nil),   // 0: ozone.backup.Key
 	(*Point)(nil), // 1: ozone.backup.Point
 	(*Pack)(nil),  // 2: ozone.backup.Pack
 	(*Run)(nil),   // 3: ozone.backup.Run
+	nil,           // 4: ozone.backup.Point.SupersedesEntry
 }
 var file_backuppb_backup_proto_depIdxs = []int32{
 	2, // 0: ozone.backup.Point.packs:type_name -> ozone.backup.Pack
 	2, // 1: ozone.backup.Point.metadata:type_name -> ozone.backup.Pack
-	3, // 2: ozone.backup.Pack.runs:type_name -> ozone.backup.Run
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: ozone.backup.Point.supersedes:type_name -> ozone.backup.Point.SupersedesEntry
+	3, // 3: ozone.backup.Pack.runs:type_name -> ozone.backup.Run
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_backuppb_backup_proto_init() }
@@ -505,7 +522,7 @@ func file_backuppb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_backuppb_backup_proto_rawDesc), len(file_backuppb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
