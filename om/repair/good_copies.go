@@ -35,7 +35,7 @@ type copyCount struct {
 // that are down. fresh holds the datanodes that have reported since the caller began its census.
 // leastAcks is how many of three replicas must acknowledge a write.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
-	n := m.newCopyCount(fresh, leastAcks)
+	n := m.newCopyCount(m.survey(m.now(), nil), fresh, leastAcks)
 	groups, others, err := n.cleanCopies()
 	if err != nil {
 		return nil, err
@@ -57,8 +57,8 @@ func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, 
 
 // newCopyCount collects the known damage. A report of damage passes through several stages, such as a pending check and
 // a running order. The stages are read in that same order, so that a report that moves on meanwhile is not missed.
-func (m *Manager) newCopyCount(fresh map[string]bool, leastAcks int) *copyCount {
-	n := &copyCount{survey: m.survey(m.now(), nil), fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
+func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) *copyCount {
+	n := &copyCount{survey: s, fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
 	for id := range m.compared.Range {
 		n.compared[id.(string)] = true
 	}

@@ -8,7 +8,10 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/safety"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -45,16 +48,28 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 	return ""
 }
 
-// noteRebuildable counts a container whose objects may have fewer replicas or shards than they should. Data without a
-// source in the cluster do not count, because waiting does not bring them back.
-func (a *assessment) noteRebuildable(c *evaluation.Container, v evaluation.Verdict) {
-	if !c.Listed || c.Info.InBackup() || v.Health == evaluation.Missing || v.Health == evaluation.Unhealthy {
+// noteRebuildable counts a container that has too few good copies, as the status counts them. Data without a source in
+// the cluster do not count, because waiting does not bring them back.
+func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v evaluation.Verdict) {
+	hopeless := v.Health == evaluation.Missing || v.Health == evaluation.Unhealthy ||
+		(c.Lacks && v.Health != evaluation.UnderReplicated)
+	if !c.Listed || c.Info.InBackup() || hopeless {
 		return
 	}
-	fewMembers := c.Info.Encoding == nil && len(c.Info.Nodes) < c.Factor // an open container has no health
-	unrepaired := a.doubtful[c.Info.Id] && (v.Health == "" || v.Suspect)
-	lacksBlocks := (unrepaired || v.LostWhileOpen || c.Incomplete) && !c.Lacks
-	if v.Health == evaluation.UnderReplicated || fewMembers || lacksBlocks {
+	least := safety.Good
+	if c.Info.State != dnpb.ContainerState_CLOSED && !a.doubtful[c.Info.Id] && !v.LostWhileOpen && !c.Incomplete {
+		least = safety.Unconfirmed // the reports of a container that is being written always lag behind
+	}
+	group := n.copiesOf(c)
+	missing := group.Wanted
+	for _, held := range group.Copies {
+		node := n.datanode(held.Server)
+		excused := node.State == ompb.InMaintenance && v.Health != evaluation.UnderReplicated // nothing replaces it
+		if excused || (held.Condition >= least && node.Health != fleet.Dead) {
+			missing--
+		}
+	}
+	if missing > 0 {
 		a.rebuildable++
 	}
 }

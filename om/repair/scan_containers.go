@@ -73,6 +73,7 @@ func (s *survey) newAssessment() *assessment {
 // assessor returns a function that adds a container to an assessment, and to a resultCache unless that is nil.
 func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
 	last := s.last.Load()
+	copies := s.newCopyCount(s, nil, 1) // no datanode was probed, so only closed replicas can confirm each other
 	return func(info *ompb.ContainerInfo, listed func() bool) {
 		s.unsteady = false
 		c := s.describe(info, func() bool { s.unsteady = true; return listed() })
@@ -106,7 +107,7 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 			a.offers.add(s, c, v)
 		}
 		a.noteLookups(s, &c, v)
-		a.noteRebuildable(&c, v)
+		a.noteRebuildable(copies, &c, v)
 	}
 }
 

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -12,13 +11,13 @@ import (
 func jobProblems(f *Facts) (all []*ompb.Problem) {
 	for _, j := range f.Jobs {
 		r := j.Report
-		kind, title := strings.ToLower(r.Title)+"-late", r.Title+" has fallen behind"
+		kind, title := j.Kind()+"-late", r.Title+" has fallen behind"
 		item := j.Job + ": nothing is known to be complete"
 		if r.AgeNs != nil {
 			item = fmt.Sprintf("%s: complete up to %s ago", j.Job, time.Duration(r.GetAgeNs()).Round(time.Second))
 		}
 		if r.Failed > 0 {
-			kind, title = strings.ToLower(r.Title)+"-incomplete", r.Title+" is incomplete"
+			kind, title = j.Kind()+"-incomplete", r.Title+" is incomplete"
 			item = fmt.Sprintf("%s; %d failed", item, r.Failed)
 		} else if !j.Late {
 			continue
