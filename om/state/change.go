@@ -152,13 +152,13 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	if v == nil || why.inherits {
 		return
 	}
+	v.AddedIndex, v.AddedBy = c.index, author(v)
 	c.beginPeriod(why, v)
-	v.AddedIndex, v.AddedBy = c.index, ""
-	if v.Serial != 0 { // an undo is restoring an existing version
+	if v.Serial != 0 { // an undo is restoring an existing version, which keeps its author
 		return
 	}
 	c.noteFirstLocks(b, v, e.lockedBy)
-	v.Serial, v.Generation = c.nextIDs("version", 1), c.index
+	v.Serial, v.Generation, v.AddedBy = c.nextIDs("version", 1), c.index, ""
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {
 		v.WrittenIndex, v.WrittenNs = c.index, c.latest()
@@ -190,6 +190,6 @@ func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
 // writer returns the actor who has made a version the current one.
 func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }
 
-// author returns the actor who added a version to its key. The author can differ from the writer if someone
-// else made the version current again by removing newer versions.
+// author returns the actor who first added a version to its key. The writer can differ from the author if an undo, or
+// the removal of newer versions, has made the version current again.
 func author(v *ompb.KeyInfo) string { return cmp.Or(v.AddedBy, writer(v)) }

@@ -219,3 +219,39 @@ func TestExactUndoReturnsAnIDThatAnEarlierUndoFoundTaken(t *testing.T) {
 		}
 	}
 }
+
+// The first undo is that of "bucket undelete", which brings back the attacker's versions too.
+func TestForgedVersionKeepsItsAuthorWhenAnUndoPutsItBack(t *testing.T) {
+	m := versionedMachine(t)
+	id := m.putAs("app", 10)
+	at := m.thisState()
+	m.must(by("mallory", copied{id: versionid.Dashed(id), date: 5, local: 1}.request()))
+	m.emptyAndRefill(m.thisState(), id)
+
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+	if v := m.must(getVersion("bkt", "k", id)).GetKey().Key; v.Size != 10 {
+		t.Errorf("the id of the original names %v", v)
+	}
+	m.wantVersions(10, 10)
+}
+
+func TestExactUndoRemovesAForgedVersionThatOnlyAnUndoMadeCurrent(t *testing.T) {
+	m := versionedMachine(t)
+	at := m.thisState()
+	marker := m.must(by("mallory", remove("bkt", "k"))).GetDeletes().Results[0].VersionId
+	hidden := m.must(by("mallory", copied{date: 5, local: 1}.request())).GetKey().Key.VersionId
+	m.emptyAndRefill(at, hidden, marker)
+	m.wantVersions(1)
+
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", Exact: true})
+	m.wantVersions(0) // a delete marker
+}
+
+// emptyAndRefill lets mallory delete versions of the key, and brings them back as an undelete does.
+func (m *machine) emptyAndRefill(full *ompb.At, ids ...string) {
+	for _, id := range ids {
+		keys := []*ompb.KeyToDelete{{Key: "k", VersionId: id}}
+		m.must(by("mallory", ompb.New(&ompb.DeleteKeys{Ref: ref("bkt"), Keys: keys})))
+	}
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: full, LastVersions: true})
+}

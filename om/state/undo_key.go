@@ -124,6 +124,9 @@ func (k keyUndo) firstChangeOfUser() (first uint64) {
 		}
 		passes(k.r.By, k.firstAppend(next), false)
 		v := next.version
+		if v.Generation > k.at && v.AddedIndex > v.Generation && v.ByUndo && v.Imported {
+			passes(author(v), v.CurrentSince, false) // the copy may never have been current before an undo put it back
+		}
 		uncovered := v.Generation > k.at && v.AddedIndex < v.CurrentSince && v.Imported && author(v) != k.r.By
 		return retagged || passes(writer(v), v.CurrentSince, v.ByUndo && !uncovered)
 	}
