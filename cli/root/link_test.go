@@ -46,6 +46,9 @@ func TestLinkKeepsTheTwoNamesApart(t *testing.T) {
 	says("sh bucket link dev/free s3v/free", 0, "")
 	says("sh bucket delete -r -y s3v/free", 255, "free is a link")
 	says("sh bucket delete -r -y dev/free", 0, "")
+	says("fs -mkdir -p /s3data/logs", 0, "")
+	says("sh bucket delete -r -y s3v/logs", 255, "logs is a link")
+	says("sh bucket delete -r -y s3data/logs", 0, "")
 	says("admin check", 0, "")
 
 	policy := client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy, Content: []byte("{}")}}

@@ -20,7 +20,8 @@ type theft struct {
 
 func newTheft(t *testing.T, options ...ozonetest.Option) *theft {
 	w := &theft{t, ozonetest.Start(t, options...).Client(), client.S3Bucket("photos")}
-	w.must(w.c.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3alice", Bucket: "photos", S3: true}))
+	o := client.CreateBucketOptions{Volume: "s3alice", Bucket: "photos", Owner: "alice", S3: true}
+	w.must(w.c.CreateBucket(t.Context(), o))
 	return w
 }
 

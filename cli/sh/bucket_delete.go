@@ -3,13 +3,13 @@ package sh
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 )
 
 func newBucketDeleteCommand(s *cli.Session) *cobra.Command {
@@ -24,7 +24,10 @@ versions and its unfinished uploads.
   ozone sh bucket delete -r -y vol1/bucket1`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			b, err := c.GetBucket(ctx, a.BucketRef(), "")
-			if err = cmp.Or(err, checkNoLink(a, b)); err != nil {
+			if err != nil {
+				return err
+			}
+			if err = checkNoLink(ctx, c, a, b); err != nil {
 				return err
 			}
 			if recursive {
@@ -50,16 +53,25 @@ versions and its unfinished uploads.
 }
 
 // checkNoLink refuses to delete a bucket by the name of its link. Users of Ozone expect that to remove only the link.
-func checkNoLink(named cli.URI, b client.Bucket) error {
-	if named.Volume != cli.S3Volume || (b.LinkSource == "" && inVolumeOfS3(b)) {
+func checkNoLink(ctx context.Context, c cli.Cluster, named cli.URI, b client.Bucket) error {
+	if named.Volume != cli.S3Volume {
 		return nil
+	}
+	if ofS3, err := isVolumeOfS3(ctx, c, b.Volume); err != nil || (ofS3 && b.LinkSource == "") {
+		return err
 	}
 	return ozerr.New(ozerr.NotSupported, `%s is a link: "ozone sh bucket link" changes it, and deleting /%s/%s `+
 		"deletes the bucket with its link", named.Bucket, b.Volume, b.Ref().Bucket)
 }
 
-// inVolumeOfS3 reports whether a bucket is in s3v or in the volume of an access key.
-func inVolumeOfS3(b client.Bucket) bool { return strings.HasPrefix(b.Volume, "s3") }
+// isVolumeOfS3 reports whether a volume is s3v, or the volume in which its owner creates buckets through S3.
+func isVolumeOfS3(ctx context.Context, c cli.Cluster, name string) (bool, error) {
+	if name == cli.S3Volume || name == buckets.AnonymousVolume {
+		return true, nil
+	}
+	v, err := c.GetVolume(ctx, name)
+	return name == buckets.VolumeFor(v.Owner), err
+}
 
 // emptyBucket deletes all versions of all keys and the unfinished uploads. It fails with
 // KEY_LOCKED if a version is locked.

@@ -241,7 +241,7 @@ func sample(s client.KeySample) string {
 
 // bucketPath returns the path of a bucket. Nobody knows the volumes that S3 creates, so it is /s3v/NAME for those.
 func bucketPath(b client.Bucket) string {
-	if b.S3 && inVolumeOfS3(b) {
+	if b.S3 && strings.HasPrefix(b.Volume, "s3") {
 		return "/" + cli.S3Volume + "/" + b.Name
 	}
 	return "/" + b.Volume + "/" + b.Ref().Bucket
