@@ -21,6 +21,8 @@ type Part struct {
 	Checksums []Checksum
 	Modified  time.Time
 	Salt      []byte // of the part's encryption
+
+	ForeignETag bool // as in Object
 }
 
 // Upload is a multipart upload.
@@ -270,7 +272,7 @@ func partTo(p Part) *ompb.Part {
 func partFrom(p *ompb.Part) Part {
 	return Part{
 		Number: int(p.GetNumber()), Size: int64(p.GetSize()), ETag: p.GetEtag(),
-		Checksums: mapSlice(p.GetChecksums(), checksumFrom), Salt: p.GetSalt(),
+		Checksums: mapSlice(p.GetChecksums(), checksumFrom), Salt: p.GetSalt(), ForeignETag: p.GetForeignEtag(),
 	}
 }
 

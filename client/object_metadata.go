@@ -63,6 +63,7 @@ type Object struct {
 	LegalHoldOff bool        // the legal hold was removed; both false: there never was one
 	Encryption   *Encryption // nil: not encrypted
 	Imported     bool        // copied from another store, with the date of the original
+	ForeignETag  bool        // another store has chosen the ETag, so it need not follow from the bytes
 	// ReplicationStatus is PENDING, FAILED or COMPLETED if a rule is known to cover the version.
 	ReplicationStatus string
 	// SourceVersionID is the version that CopyObject copied.
@@ -160,6 +161,7 @@ func keyFrom(k *ompb.KeyInfo) Object {
 		LegalHold:    k.GetLegalHold(),
 		LegalHoldOff: k.GetLegalHoldOff(),
 		Imported:     k.GetImported(),
+		ForeignETag:  k.GetForeignEtag(),
 		Encryption:   encryptionFrom(k.GetEncryption()),
 	}
 }

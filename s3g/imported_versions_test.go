@@ -179,7 +179,18 @@ func TestCopyDoesNotInheritAChosenETag(t *testing.T) {
 	w.ok("alice", "PUT "+upload+"&partNumber=1", "forged")
 	w.ok("alice", "POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+md5Hex("forged")+
 		"</ETag></Part></CompleteMultipartUpload>", forged...)
-	for _, key := range []string{"single", "parts"} {
+	w.ok("alice", "PUT /bucket/undated", "forged", replicaOf("", "X-Minio-Source-Etag", md5Hex("true"))...)
+	w.ok("alice", "PUT /bucket/old-name", "forged", forged...)
+	w.ok("alice", "PUT /bucket/renamed?renameObject", "", "x-amz-rename-source", "old-name")
+	w.ok("alice", "PUT /bucket/appended", "for", forged...)
+	w.ok("alice", "PUT /bucket/appended", "ged", "x-amz-write-offset-bytes", "3")
+	upload = "/bucket/copy?uploadId=" + between(w.ok("alice", "POST /bucket/copy?uploads", ""), "<UploadId>", "</UploadId>")
+	part := w.ok("alice", "PUT "+upload+"&partNumber=1", "", "x-amz-copy-source", "/bucket/appended",
+		"x-amz-copy-source-range", "bytes=0-2")
+	if !strings.Contains(part, md5Hex("for")) {
+		t.Errorf("the copy of the bytes before the append: %s", part)
+	}
+	for _, key := range []string{"single", "parts", "undated", "renamed", "appended"} {
 		if got := w.ok("alice", "PUT /bucket/copy", "", "x-amz-copy-source", "/bucket/"+key); !strings.Contains(got, md5Hex("forged")) {
 			t.Errorf("the copy of %s: %s", key, got)
 		}

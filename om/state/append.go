@@ -83,6 +83,7 @@ func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
 		if len(k.Parts) == 0 && k.Size > 0 {
 			added = []*ompb.Part{{
 				Number: 1, Size: k.Size, Etag: k.Etag, Checksums: k.Checksums, Salt: k.Encryption.GetSalt(),
+				ForeignEtag: k.ForeignEtag,
 			}}
 		}
 		isComposite := func(s *ompb.Checksum) bool { return s.Type == partsums.Composite }

@@ -35,6 +35,7 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 		Key:         r.Key,
 		Size:        src.Size,
 		Etag:        src.Etag,
+		ForeignEtag: src.ForeignEtag,
 		Owner:       cmp.Or(r.Acl.GetOwner(), c.req.User),
 		Checksums:   src.Checksums,
 		Blocks:      src.Blocks,

@@ -36,6 +36,7 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error)
 	}
 	v.CreatedNs = cmp.Or(date, c.now())
 	v.ModifiedNs, v.Imported, v.Replicated = v.CreatedNs, v.Imported || date != 0, c.req.Replicated
+	v.ForeignEtag = v.ForeignEtag || (!v.DeleteMarker && (date != 0 || c.req.Replica))
 	if !v.DeleteMarker && v.Retention.GetMode() == "" {
 		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(date, c.latest()))
 	}

@@ -5861,8 +5861,9 @@ type Part struct {
 	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
 	Etag          string                 `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
 	Checksums     []*Checksum            `protobuf:"bytes,4,rep,name=checksums,proto3" json:"checksums,omitempty"`
-	Salt          []byte                 `protobuf:"bytes,5,opt,name=salt,proto3" json:"salt,omitempty"`       // of the part's encryption
-	Before        *BeforeAppend          `protobuf:"bytes,220,opt,name=before,proto3" json:"before,omitempty"` // in rows: the part was appended
+	Salt          []byte                 `protobuf:"bytes,5,opt,name=salt,proto3" json:"salt,omitempty"`                                   // of the part's encryption
+	ForeignEtag   bool                   `protobuf:"varint,6,opt,name=foreign_etag,json=foreignEtag,proto3" json:"foreign_etag,omitempty"` // in rows: the part was an object with KeyInfo.foreign_etag before an append
+	Before        *BeforeAppend          `protobuf:"bytes,220,opt,name=before,proto3" json:"before,omitempty"`                             // in rows: the part was appended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5932,6 +5933,13 @@ func (x *Part) GetSalt() []byte {
 	return nil
 }
 
+func (x *Part) GetForeignEtag() bool {
+	if x != nil {
+		return x.ForeignEtag
+	}
+	return false
+}
+
 func (x *Part) GetBefore() *BeforeAppend {
 	if x != nil {
 		return x.Before
@@ -5962,6 +5970,7 @@ type KeyInfo struct {
 	LegalHoldOff bool                   `protobuf:"varint,21,opt,name=legal_hold_off,json=legalHoldOff,proto3" json:"legal_hold_off,omitempty"` // the legal hold was removed; both false: there never was one
 	Imported     bool                   `protobuf:"varint,22,opt,name=imported,proto3" json:"imported,omitempty"`                               // copied from another store, with the date of the original; or a marker that expired such a copy
 	Replicated   bool                   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                          // with imported: by replication, and not by an import
+	ForeignEtag  bool                   `protobuf:"varint,42,opt,name=foreign_etag,json=foreignEtag,proto3" json:"foreign_etag,omitempty"`      // another store has chosen the ETag, so it need not follow from the bytes
 	Appends      *Appends               `protobuf:"bytes,23,opt,name=appends,proto3" json:"appends,omitempty"`                                  // unset: nothing was added to this version
 	// Identity: a number that no other version of the bucket has ever had. A fork inherits it.
 	Serial uint64 `protobuf:"varint,15,opt,name=serial,proto3" json:"serial,omitempty"`
@@ -5980,7 +5989,7 @@ type KeyInfo struct {
 	RelabelledIndex uint64        `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
 	Writer          string        `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
 	ByUndo          bool          `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
-	AddedBy         string        `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who added it at added_index; "": the writer
+	AddedBy         string        `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who first added it to its key; "": the writer
 	FormerId        string        `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                       // the id that another version had taken when an undo put this one back
 	LockChanges     []*LockChange `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
 	unknownFields   protoimpl.UnknownFields
@@ -6160,6 +6169,13 @@ func (x *KeyInfo) GetImported() bool {
 func (x *KeyInfo) GetReplicated() bool {
 	if x != nil {
 		return x.Replicated
+	}
+	return false
+}
+
+func (x *KeyInfo) GetForeignEtag() bool {
+	if x != nil {
+		return x.ForeignEtag
 	}
 	return false
 }
@@ -20755,14 +20771,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bChecksum\x12\x1c\n" +
 	"\talgorithm\x18\x01 \x01(\tR\talgorithm\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x12\n" +
-	"\x04type\x18\x03 \x01(\tR\x04type\"\xbd\x01\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\"\xe0\x01\n" +
 	"\x04Part\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x120\n" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
-	"\x04salt\x18\x05 \x01(\fR\x04salt\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xbf\t\n" +
+	"\x04salt\x18\x05 \x01(\fR\x04salt\x12!\n" +
+	"\fforeign_etag\x18\x06 \x01(\bR\vforeignEtag\x12/\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xe2\t\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -20793,7 +20810,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bimported\x18\x16 \x01(\bR\bimported\x12\x1f\n" +
 	"\n" +
 	"replicated\x18\xda\x04 \x01(\bR\n" +
-	"replicated\x12+\n" +
+	"replicated\x12!\n" +
+	"\fforeign_etag\x18* \x01(\bR\vforeignEtag\x12+\n" +
 	"\aappends\x18\x17 \x01(\v2\x11.ozone.om.AppendsR\aappends\x12\x16\n" +
 	"\x06serial\x18\x0f \x01(\x04R\x06serial\x12\x19\n" +
 	"\border_ns\x18\x18 \x01(\x10R\aorderNs\x12\x16\n" +

@@ -10,12 +10,12 @@ import (
 // sender has chosen that ETag, so a copy must not inherit it. An object without parts is read for the comparison. With
 // SSE-C and SSE-KMS, ETags never follow from the bytes.
 func (s *Service) hasWrongETag(r *request.Request, from *client.Object) (bool, error) {
-	if !from.Imported || (from.Encryption != nil && from.Encryption.Kind != sse.KindS3) {
+	if !from.ForeignETag || (from.Encryption != nil && from.Encryption.Kind != sse.KindS3) {
 		return false, nil
 	}
 	if len(from.Parts) > 0 {
 		etag, err := client.ETagOfParts(from.Parts)
-		return etag != from.ETag, err
+		return etag != from.ETag || from.Parts[0].ForeignETag, err
 	}
 	digests, err := s.digestSource(r, from, nil, "")
 	return digests.ETag != from.ETag, err

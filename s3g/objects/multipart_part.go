@@ -132,11 +132,11 @@ func (s *Service) sharablePart(src *client.Object, want span, up *client.Upload)
 		return client.Part{}, false
 	}
 	parts, at := src.Parts, int64(0)
-	if len(parts) == 0 && !src.Imported && !strings.Contains(src.ETag, "-") { // else the ETag may not be an MD5
+	if len(parts) == 0 && !src.ForeignETag && !strings.Contains(src.ETag, "-") { // else the ETag may not be an MD5
 		parts = []client.Part{{Size: src.Size, ETag: src.ETag, Checksums: src.Checksums}}
 	}
 	for _, p := range parts {
-		if (span{at, p.Size}) == want {
+		if (span{at, p.Size}) == want && !p.ForeignETag {
 			sums := slices.DeleteFunc(slices.Clone(p.Checksums),
 				func(c client.Checksum) bool { return c.Algorithm != up.ChecksumAlgorithm })
 			return client.Part{Size: p.Size, ETag: p.ETag, Checksums: sums}, len(sums) > 0 || up.ChecksumAlgorithm == ""

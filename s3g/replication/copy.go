@@ -58,10 +58,7 @@ func (v *version) copy(ctx context.Context) error {
 		return v.copyParts(ctx, parts)
 	}
 	return v.read(ctx, 0, v.Size, func(content io.Reader) error {
-		body := s3client.Body{Reader: content, Size: v.Size}
-		if !v.stored.Imported { // the ETag of another store need not be an MD5
-			body.MD5 = v.md5(v.ETag)
-		}
+		body := s3client.Body{Reader: content, Size: v.Size, MD5: v.md5(v.ETag, v.stored.ForeignETag)}
 		return v.remote.Put(ctx, v.Version, body, nil)
 	})
 }
@@ -104,9 +101,9 @@ func checksumOf(p client.Part, algorithm string) s3client.Checksum {
 	return s3client.Checksum{}
 }
 
-// md5 returns etag, or "" if the version is encrypted in a way that makes its ETags differ from MD5 sums.
-func (v *version) md5(etag string) string {
-	if v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3 {
+// md5 returns etag, or "" if the ETag may not be an MD5 sum because it is foreign or because of the encryption.
+func (v *version) md5(etag string, foreign bool) string {
+	if foreign || (v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3) {
 		return ""
 	}
 	return etag
@@ -123,8 +120,8 @@ func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
 	}
 	send := func(ctx context.Context, i int, put func(s3client.Body) error) error {
 		return v.read(ctx, offsets[i], parts[i].Size, func(content io.Reader) error {
-			return put(s3client.Body{Reader: content, Size: parts[i].Size, MD5: v.md5(parts[i].ETag),
-				Checksum: checksumOf(parts[i], v.Checksum.Algorithm)})
+			return put(s3client.Body{Reader: content, Size: parts[i].Size,
+				MD5: v.md5(parts[i].ETag, parts[i].ForeignETag), Checksum: checksumOf(parts[i], v.Checksum.Algorithm)})
 		})
 	}
 	if err = upload.PutParts(ctx, len(parts), partsAtOnce, send); err == nil {
