@@ -23,6 +23,7 @@ func TestOMsCompareTheirRows(t *testing.T) {
 		g.createVolume("twice")
 		g.until("om3 has the volume", func() bool { return g.knows("om3", "twice") })
 		g.stop("om2", "om3")
+		g.configure("om3", func(c *Config) { c.Raft.VerifyLaterAbove = 1 }) // the start does not add up large tables
 		if err := tabletest.LoseRow(filepath.Join(g.configs["om3"].Dir, "table"), "vtwice"); err != nil {
 			t.Fatal(err)
 		}

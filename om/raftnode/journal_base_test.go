@@ -67,6 +67,7 @@ func TestTablesWithoutARowBecomeNoBase(t *testing.T) {
 	if err := tabletest.LoseRow(filepath.Join(c.Dir, "table"), "vfirst"); err != nil {
 		t.Fatal(err)
 	}
+	c.VerifyLaterAbove = 1 // as with large tables, whose rows Open does not add up
 	var failure error
 	c.TableFailed = func(err error) { failure = err }
 	n := openOne(t, c)

@@ -35,8 +35,7 @@ type logStore struct {
 	files  []io.Closer
 	purged uint64 // if the log was empty when it was opened: the last index that it had, 0 if none
 
-	segmentList fs.FileInfo // identifies the file that raft-wal has locked
-	retired     atomic.Bool // no write succeeds any more, see completeCopy
+	inPlace func() error // fails if the next start would open another log; nil for a journal
 
 	log     zerolog.Logger
 	covered atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
@@ -74,12 +73,25 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 	}
 	s := newLogStore(w, v, fatal, w, meta) // raft-wal leaves meta open and locked
 	if s.purged, err = purgedIndex(dir, w, meta); err == nil {
-		s.segmentList, err = os.Stat(filepath.Join(dir, metadb.FileName))
+		s.inPlace, err = sameFileCheck(filepath.Join(dir, metadb.FileName))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), s.close())
 	}
 	return s, nil
+}
+
+// sameFileCheck returns a function that fails once another file has this path, as after a mount over one of its
+// folders. A missing file does not count, because the next start reports that as damage.
+func sameFileCheck(path string) (func() error, error) {
+	opened, err := os.Stat(path)
+	return func() error {
+		if now, err := os.Stat(path); err == nil && !os.SameFile(opened, now) {
+			return fmt.Errorf("%s was replaced while it was in use, perhaps because its disk was mounted late. "+
+				"Start again to use what is there", filepath.Dir(path))
+		}
+		return nil
+	}, err
 }
 
 // checkSegmentList returns ErrDamaged if the log has lost its list of segments. raft-wal would begin an empty log.
@@ -144,10 +156,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	s.writing.Store(max(1, int64(s.age())))
 	err := s.writer.StoreLogs(checked)
-	s.writing.Store(0)
-	if s.retired.Load() { // after the write, so that completeCopy finds every entry whose write has succeeded
-		return errRetired
+	if err == nil && s.inPlace != nil {
+		err = s.inPlace()
 	}
+	s.writing.Store(0)
 	if err != nil {
 		s.fatal(fmt.Errorf("write raft log: %w", err))
 	}

@@ -144,3 +144,21 @@ func isClosed(c <-chan struct{}) bool {
 		return false
 	}
 }
+
+// The next start would open the copy, and miss whatever is written to the original.
+func TestNoWriteSucceedsInAReplacedLog(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	var fatal error
+	s, err := openLogStore(dir, 1<<20, func(err error) { fatal = err })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.close()
+	err = errors.Join(s.StoreLog(&raft.Log{Index: 1}), os.Rename(dir, dir+".old"), os.CopyFS(dir, os.DirFS(dir+".old")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.StoreLog(&raft.Log{Index: 2}); err == nil || fatal == nil {
+		t.Errorf("the write returned %v, and reported %v", err, fatal)
+	}
+}

@@ -76,9 +76,6 @@ type Node struct {
 	wg         sync.WaitGroup
 	confirming sync.WaitGroup // confirmLoop
 	closed     atomic.Bool
-
-	hasLogFiles atomic.Bool // the stores are open, and the log is not a Journal
-	leaving     sync.Once   // see leaveDirectory
 }
 
 // Open opens or creates the node in cfg.Dir and joins the group. It does not wait for a
@@ -95,9 +92,6 @@ func Open(cfg Config) (*Node, error) {
 	}
 	if cfg.TableFailed == nil {
 		cfg.TableFailed = cfg.Fatal
-	}
-	if cfg.end == nil {
-		cfg.end = dirlock.End
 	}
 	n := &Node{cfg: cfg, log: cfg.Log, notify: make(chan bool, 16)}
 	n.leadership.changed = make(chan struct{})
@@ -193,7 +187,7 @@ func (n *Node) tryStores() (m storedState, err error) {
 	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
 		return m, err
 	}
-	n.lock.Watch(n.leaveDirectory)
+	n.lock.Watch(dirlock.End)
 	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
 		return m, err
 	}
@@ -227,7 +221,6 @@ func (n *Node) tryStores() (m storedState, err error) {
 	if err := recoverFaults(func() (err error) { m, err = n.readStateWithLastTerm(); return err }); err != nil {
 		return m, damage(err)
 	}
-	n.hasLogFiles.Store(true)
 	return m, m.checkComplete()
 }
 
@@ -299,9 +292,6 @@ func (n *Node) Close() error {
 	n.trans.heartbeats.close()
 	<-drained
 	n.wg.Wait()
-	if err := n.lock.Replaced(); err != nil { // closing the table would change the other directory
-		n.leaveDirectory(err)
-	}
 	return errors.Join(append(errs, n.closeStores())...)
 }
 

@@ -46,10 +46,9 @@ type DB struct {
 	sum     Sum            // of the last commit
 	results map[string]Sum // of recent rows of Results, see sumAfterWrites
 
-	barrier  sync.Mutex   // one Barrier at a time; guards the next three
-	manifest openManifest // see trackManifest
-	note     []byte       // content of MANIFEST.NOTE
-	failed   error        // of an fsync, after which the content of the disk is unknown
+	barrier sync.Mutex // one Barrier at a time; guards the next three
+	note    []byte     // content of MANIFEST.NOTE
+	failed  error      // of an fsync, after which the content of the disk is unknown
 
 	mu      sync.Mutex // guards the rest
 	applied position
@@ -100,10 +99,7 @@ func Open(dir string, o Options) (*DB, error) {
 		return nil, openError(dir, err)
 	}
 	if err = db.checkCheckpoint(); err == nil {
-		err = db.clearSuspicion()
-	}
-	if err == nil {
-		err = db.trackManifest()
+		err = db.verifyRows()
 	}
 	if err == nil {
 		err = db.reportFailures(o.Failed)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -85,15 +86,22 @@ func (db *DB) repairManifest() error {
 	if !ok {
 		return nil
 	}
-	if repaired, err := patched.RepairManifest(); !repaired {
-		return err
-	}
-	db.manifest = openManifest{}
-	return db.trackManifest()
+	_, err := patched.RepairManifest()
+	return err
 }
 
 // syncFiles makes the logs and the manifest durable, and then writes the note.
+//
+// Invariant: while there is a note, each row of the checkpoint is in a table that the note covers, or in the one log
+// that has the applied row. Open notices the loss of either without reading the rows. An older log that is still being
+// flushed could be lost unnoticed, so such a checkpoint gets no note, and Open adds up the rows.
 func (db *DB) syncFiles() error {
+	entries, err := os.ReadDir(db.dir)
+	logs := slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) != ".mem" })
+	if err != nil || len(logs) > 1 {
+		db.note = nil
+		return errors.Join(os.RemoveAll(filepath.Join(db.dir, noteName)), syncLogs(db.dir, db.sync))
+	}
 	manifest, err := os.ReadFile(filepath.Join(db.dir, manifestName))
 	if err != nil {
 		return err

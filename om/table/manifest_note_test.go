@@ -142,3 +142,32 @@ func TestNoCheckpointInAnotherDirectory(t *testing.T) {
 		t.Error("the barrier has succeeded")
 	}
 }
+
+// A checkpoint is made while badger flushes a log, and then the manifest loses the record of that flush. The newer log
+// still has the applied row.
+func TestLostFlushBelowACheckpoint(t *testing.T) {
+	dir, crashed := t.TempDir(), t.TempDir()
+	var earlier []byte
+	for i, key := range []string{"kept", "lost"} {
+		db := open(t, dir)
+		earlier = file(t, dir, manifestName)
+		set(t, db, uint64(i+1), key, "in a table")
+		closed(t, db)
+	}
+	db := open(t, dir)
+	defer closed(t, db)
+	set(t, db, 3, "new", "in a log")
+	flushing := filepath.Join(dir, "00000.mem")
+	written := os.WriteFile(flushing, nil, 0o600)
+	_, _, err := db.Barrier()
+	if err := errors.Join(written, err, os.Remove(flushing), os.CopyFS(crashed, os.DirFS(dir)),
+		os.WriteFile(filepath.Join(crashed, manifestName), earlier, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(crashed, noteName)); err == nil {
+		t.Error("a note vouches for a checkpoint during a flush")
+	}
+	if _, err := Open(crashed, Options{VerifyLaterAbove: 1}); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("opened without a row: %v", err)
+	}
+}

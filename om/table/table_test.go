@@ -104,10 +104,13 @@ func TestOpenGoesBackToTheCheckpoint(t *testing.T) {
 	if value(db, "a") != "1" || value(db, "b") != "" {
 		t.Error("rows beyond the checkpoint are visible")
 	}
-	set(t, db, 3, "a", "2") // replay with another batch
+	replay := db.Update() // both entries in one batch
+	Extra.Put(replay, []byte("a"), []byte("2"))
+	Extra.Put(replay, []byte("b"), []byte("3"))
+	if err := replay.Commit(3, 1); err != nil {
+		t.Fatal(err)
+	}
 	if value(db, "a") != "2" || value(db, "b") != "3" {
-		// b is visible because the files have its version 3 from the first run. A real replay of
-		// entry 3 would write it again.
 		t.Error("replayed state differs")
 	}
 	closed(t, db)

@@ -85,9 +85,10 @@ func isSuspect(dir string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// clearSuspicion compares the rows of a database that has failed with their Sum, and then removes the mark.
-func (db *DB) clearSuspicion() error {
-	if db.ro || !isSuspect(db.dir) {
+// verifyRows compares the rows with their Sum, and then removes the mark of a failure. Like the verification of the
+// tables, this is left for later in a large database, provided that the note of the manifest exists.
+func (db *DB) verifyRows() error {
+	if _, err := os.Stat(filepath.Join(db.dir, noteName)); db.ro || (db.unverified && err == nil) {
 		return nil
 	}
 	t := db.View()
@@ -95,7 +96,7 @@ func (db *DB) clearSuspicion() error {
 	if _, err := t.eachVerifiedRow(func(_, _ []byte) error { return nil }); err != nil {
 		return err
 	}
-	return os.Remove(filepath.Join(db.dir, suspectName))
+	return os.RemoveAll(filepath.Join(db.dir, suspectName))
 }
 
 // verifyTables verifies the tables in dir before badger opens it, unless that can be left for later. It ignores files

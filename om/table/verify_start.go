@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -39,8 +38,11 @@ func (db *DB) VerifyStart() error {
 	uncached.Evict(filepath.Join(db.dir, badger.KeyRegistryFileName))
 	_, manifestErr := readManifest(db.dir, Options{})
 	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
-	return cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, db.trackManifest(),
-		db.verifyLogs(applied.index)) // the next checkpoint will rely on all that is applied
+	logsErr := db.verifyLogs(applied.index) // the next checkpoint will rely on all that is applied
+	if err := cmp.Or(err, checkManifest(db.dir), manifestErr, registryErr, logsErr); err != nil {
+		return err
+	}
+	return db.repairManifest() // it may have been replaced by a copy
 }
 
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
@@ -73,34 +75,6 @@ func (db *DB) verifyLogs(index uint64) error {
 	if reached < index && !slices.ContainsFunc(db.b.Tables(), inTable) {
 		return fmt.Errorf("the write-ahead files in %s end before entry %d", db.dir, index)
 	}
-	return nil
-}
-
-// openManifest identifies the MANIFEST to which badger appends.
-type openManifest struct {
-	file fs.FileInfo
-	head [manifestHead + changeHead]byte
-}
-
-// trackManifest returns an error if the MANIFEST, alone or with its folder, was replaced by a copy. The next Open would
-// miss the tables that badger adds to the original. A MANIFEST that badger has rewritten has another first change.
-func (db *DB) trackManifest() error {
-	f, err := os.Open(filepath.Join(db.dir, manifestName))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	var now openManifest
-	if now.file, err = f.Stat(); err != nil {
-		return err
-	}
-	if _, err := f.ReadAt(now.head[:], 0); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if now.head == db.manifest.head && !os.SameFile(now.file, db.manifest.file) {
-		return fmt.Errorf("%s was replaced by a copy while it was in use", f.Name())
-	}
-	db.manifest = now
 	return nil
 }
 

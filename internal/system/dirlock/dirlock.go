@@ -97,7 +97,7 @@ func (l *Lock) Watch(lost func(error)) { l.stop = Watch(l.file, lost) }
 
 // Watch calls lost, in a goroutine that stop ends, if another file takes the place of the open lock file. This
 // happens if a disk is mounted over its directory after the start. What the process then writes damages the data on
-// that disk, so lost must call End, except in tests.
+// that disk, so lost must be End, or a replacement in tests.
 func Watch(file *os.File, lost func(error)) (stop func()) {
 	stopped, watching := make(chan struct{}), sync.WaitGroup{}
 	watching.Go(func() {
@@ -107,8 +107,10 @@ func Watch(file *os.File, lost func(error)) (stop func()) {
 				return
 			case <-time.After(time.Second):
 			}
-			if err := replaced(file); err != nil {
-				lost(err)
+			if replaced(file) {
+				lost(fmt.Errorf("%s is another directory now, perhaps because its disk was mounted late. "+
+					"Start again to use what is there. What was written since the last start is in the folder below "+
+					"the mount point", filepath.Dir(file.Name())))
 				return
 			}
 		}
@@ -125,19 +127,11 @@ func End(err error) {
 	os.Exit(1)
 }
 
-// Replaced returns the error that Watch would report at its next look, or nil.
-func (l *Lock) Replaced() error { return replaced(l.file) }
-
-// replaced returns an error if another file is in place of an open one. A disk that fails or is removed does not count.
-func replaced(file *os.File) error {
+// replaced reports whether another file is in place of an open one. A disk that fails or is removed does not count.
+func replaced(file *os.File) bool {
 	own, err := file.Stat()
 	there, missing := os.Stat(file.Name())
-	if err != nil || missing != nil || os.SameFile(own, there) {
-		return nil
-	}
-	return fmt.Errorf("%s is another directory now, perhaps because its disk was mounted late. "+
-		"Start again to use what is there. What was written since the last start is in the folder below "+
-		"the mount point", filepath.Dir(file.Name()))
+	return err == nil && missing == nil && !os.SameFile(own, there)
 }
 
 // Claim locks the first free directory of parent/slot-0, parent/slot-1 and so on, and creates a

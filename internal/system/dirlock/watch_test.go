@@ -19,7 +19,7 @@ func TestWatch(t *testing.T) {
 	if err := os.Rename(dir, dir+"-below"); err != nil {
 		t.Fatal(err)
 	}
-	if l.Replaced() != nil {
+	if replaced(l.file) {
 		t.Error("a missing directory counts as another one")
 	}
 	other, err := Acquire(dir)
