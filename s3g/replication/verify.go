@@ -25,6 +25,8 @@ type Source interface {
 	ListVersions(ctx context.Context, ref client.BucketRef, o client.VersionListOptions) (client.VersionListing, error)
 	GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
 	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
+	ReadObject(ctx context.Context, o client.Object, off, n int64) client.Reader
+	ListUnsent(ctx context.Context, t *client.Target, failed bool, after []byte) (client.Target, []client.Unsent, error)
 }
 
 // verifier compares a bucket with one of its targets.
@@ -35,6 +37,7 @@ type verifier struct {
 	lifecycle *expiration.Config
 	patience  time.Duration
 	checks    *errgroup.Group
+	reading   ticks.Mutex // held while content of the source is read, which needs large buffers
 }
 
 // Verify returns an error if the target is not what its rules make of the source. It lists both buckets, asks the
@@ -102,7 +105,7 @@ func (v *verifier) start(ctx context.Context, check func(context.Context, client
 	v.checks.Go(func() error {
 		for began := time.Now(); ; {
 			err := check(ctx, ref)
-			if err == nil {
+			if err == nil || v.changedSince(ctx, ref) {
 				return nil
 			}
 			if time.Since(began) >= v.patience || !ticks.Sleep(ctx, 250*time.Millisecond) {
@@ -110,4 +113,21 @@ func (v *verifier) start(ctx context.Context, check func(context.Context, client
 			}
 		}
 	})
+}
+
+// changedSince reports whether a change of a version is known to wait for the target. None waited when Verify began.
+// The replication status of the version cannot tell, because it stands for all targets.
+func (v *verifier) changedSince(ctx context.Context, ref client.KeyRef) bool {
+	for after := []byte(nil); ; {
+		_, changes, err := v.source.ListUnsent(ctx, &v.target, false, after)
+		if err != nil || len(changes) == 0 {
+			return false
+		}
+		for _, change := range changes {
+			if change.Key == ref.Key && change.VersionID == ref.VersionID && !change.Scanned {
+				return true
+			}
+			after = change.Position
+		}
+	}
 }

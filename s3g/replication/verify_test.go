@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -8,8 +9,10 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -125,5 +128,69 @@ func TestVerifyAcceptsAppendsAndCopies(t *testing.T) {
 		must(from.s3.Client.CopyObject(from.ctx, minio.CopyDestOptions{Bucket: bucket, Object: "copy of " + key},
 			minio.CopySrcOptions{Bucket: bucket, Object: key}))(t)
 	}
+	from.wantVerdict("")
+}
+
+func TestVerifyComparesContentIfETagsDiffer(t *testing.T) {
+	t.Parallel()
+	encrypted := minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()}
+	imported := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{ReplicationRequest: true,
+		SourceMTime: time.Now().Add(-time.Hour), SourceETag: strings.Repeat("a", 32)}}
+	inParts := minio.PutObjectOptions{PartSize: 5 << 20, ServerSideEncryption: encrypt.NewSSE()}
+	for name, options := range map[string]struct{ source, target minio.PutObjectOptions }{
+		"parts at the source": {inParts, encrypted},
+		"parts at the target": {target: minio.PutObjectOptions{PartSize: 5 << 20}},
+		"imported":            {source: imported},
+	} {
+		t.Run(name, func(t *testing.T) {
+			from, to := ozone(t).create(false), ozone(t).create(false)
+			content := strings.Repeat("x", 6<<20)
+			from.put("key", content+"honest", options.source)
+			to.put("key", content+"honest", options.target)
+			from.replicateTo(to.url)
+			from.wantVerdict("")
+			to.put("key", content+"forged", options.target)
+			from.wantVerdict("other content")
+		})
+	}
+}
+
+// pendingElsewhere is a store in which every version still waits for another target.
+type pendingElsewhere struct{ *client.Client }
+
+func (p pendingElsewhere) GetObject(ctx context.Context, ref client.KeyRef, owner string) (client.Object, error) {
+	o, err := p.Client.GetObject(ctx, ref, owner)
+	o.ReplicationStatus = "PENDING"
+	return o, err
+}
+
+func TestVerifyChecksWhatWaitsForAnotherTarget(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(true), ozone(t).create(true)
+	from.replicateTo(to.url)
+	id := from.put("key", "content")
+	from.settle(0)
+	to.remove("key", id)
+	target, _, err := from.store.Client().ListUnsent(from.ctx, new(from.target()), true, nil)
+	check(t, err)
+	err = replication.Verify(from.ctx, pendingElsewhere{from.store.Client()}, target, 0)
+	if !strings.Contains(fmt.Sprint(err), "lacks it") {
+		t.Errorf("the comparison has returned %v", err)
+	}
+}
+
+func TestVerifyAppliesTheTagsOfLifecycleRules(t *testing.T) {
+	t.Parallel()
+	from, to := ozone(t).create(false), ozone(t).create(false)
+	from.replicateTo(to.url)
+	rule := lifecycle.Rule{ID: "week", Status: "Enabled", Expiration: lifecycle.Expiration{Days: 7},
+		RuleFilter: lifecycle.Filter{Tag: lifecycle.Tag{Key: "keep", Value: "no"}}}
+	check(t, from.s3.SetBucketLifecycle(from.ctx, bucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{rule}}))
+	to.put("old", "content", minio.PutObjectOptions{
+		Internal: minio.AdvancedPutOptions{SourceMTime: time.Now().AddDate(0, -1, 0), ReplicationRequest: true}})
+	from.wantVerdict("only the target has it")
+	to.tag("old", "", map[string]string{"keep": "yes"})
+	from.wantVerdict("only the target has it")
+	to.tag("old", "", map[string]string{"keep": "no"})
 	from.wantVerdict("")
 }

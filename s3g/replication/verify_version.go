@@ -30,40 +30,29 @@ const (
 // checkCopy returns an error unless the target has a version of the source, or is not meant to have it.
 func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 	o, found, err := v.atSource(ctx, ref)
-	changedSince := o.ReplicationStatus == "PENDING"
-	if !found || changedSince || !v.target.Covers(ref.Key, &o) {
+	if !found || !v.target.Covers(ref.Key, &o) {
 		return err
 	}
 	there, found, err := v.atTarget(ctx, ref)
 	ours := &version{Version: describeObject(o), stored: o}
+	hidden := s3client.Version{Key: ref.Key, Tagged: true} // any object that a delete marker may hide
 	switch {
 	case err != nil:
 		return err
-	case !found && o.DeleteMarker && !o.Imported && v.mayHaveExpired(s3client.Version{Key: ref.Key}, true):
+	case !found && o.DeleteMarker && !o.Imported && v.mayHaveExpired(hidden, true):
 		// A lifecycle rule may have added the marker. checkCurrent looks at the object that it hides.
 	case !found || there.Marker != o.DeleteMarker:
 		return errLacking
 	case o.DeleteMarker:
-	case !v.sameContent(ours, there):
-		return errLacking
 	default:
-		err = v.checkAttributes(ctx, ours.Version, there)
+		if err = v.checkContent(ctx, ours, there); err == nil {
+			err = v.checkAttributes(ctx, ours.Version, there)
+		}
 	}
 	if err == nil && v.target.Versions && (o.Latest || o.DeleteMarker) {
 		return v.checkCurrent(ctx, ref, o.DeleteMarker)
 	}
 	return err
-}
-
-// sameContent compares the ETags, unless a true copy may have another one.
-func (v *verifier) sameContent(ours *version, there s3client.Version) bool {
-	otherParts := len(ours.parts()) != len(ours.stored.Parts)
-	// The ETag of another store need not be an MD5. If nothing was left out, the sender has compared the content.
-	foreignETag := ours.stored.Imported && v.target.LeftOut == 0
-	sameETag := ours.ETag == there.ETag || there.Encrypted() || otherParts || foreignETag
-	// A copy without an id is dated on arrival, so an older one is not a copy of this version.
-	mayBeCopy := ours.ETag == there.ETag || there.HasID() || !ours.stored.Imported || ours.mayBeNewer(there)
-	return sameETag && mayBeCopy && ours.sameForm(there) && (there.HasID() || ours.sameMetadata(there))
 }
 
 // checkAttributes compares the tags and the locks.
@@ -96,8 +85,10 @@ func (v *verifier) checkCurrent(ctx context.Context, ref client.KeyRef, marker b
 	switch id := cmp.Or(h.Get("X-Amz-Version-Id"), "null"); {
 	case err != nil && !absent:
 		return unanswered(err)
-	case marker && (absent || v.mayHaveExpired(key.DescribedBy(h), true)):
+	case marker && absent:
 		return nil
+	case marker:
+		return v.unlessExpired(ctx, key.DescribedBy(h), true, errOtherCurrent)
 	case absent || versionid.Dashed(id) != versionid.Dashed(ref.VersionID):
 		return errOtherCurrent
 	}
@@ -113,10 +104,28 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	if _, found, err := v.atSource(ctx, ref); found || err != nil {
 		return err
 	}
-	if _, found, err := v.atTarget(ctx, ref); !found {
+	there, found, err := v.atTarget(ctx, ref)
+	switch {
+	case !found:
 		return err
+	case there.Marker: // walkTarget has left out the markers that may have expired
+		return errSurplus
 	}
-	return errSurplus
+	return v.unlessExpired(ctx, there, !v.target.Versions, errSurplus)
+}
+
+// unlessExpired returns difference, unless an object of the target, with its tags, may have expired at the source.
+func (v *verifier) unlessExpired(ctx context.Context, there s3client.Version, current bool,
+	difference error) (err error) {
+	if there.Tagged {
+		if there.Tags, err = v.remote.ReadTags(ctx, there); err != nil {
+			return unanswered(err)
+		}
+	}
+	if v.mayHaveExpired(there, current) {
+		return nil
+	}
+	return difference
 }
 
 // mayHaveExpired reports whether a lifecycle rule of the source is due for a version of the target, taken as a current
@@ -124,7 +133,8 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 func (v *verifier) mayHaveExpired(there s3client.Version, current bool) bool {
 	due := func(latest bool) bool {
 		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: there.Key, Size: uint64(there.Size),
-			TagsUnknown: true, Modified: there.Date, DeleteMarker: there.Marker, Latest: latest, Only: latest,
+			Tags: there.Tags, TagsUnknown: there.Tagged && there.Tags == nil,
+			Modified: there.Date, DeleteMarker: there.Marker, Latest: latest, Only: latest,
 			NoncurrentSince: there.Date, Newer: math.MaxInt32}, expiration.Calendar{})
 		return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
 	}
