@@ -206,8 +206,8 @@ func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point, sil
 			return errors.New(`the last point was made by "ozone backup run", so the backup cannot show whether ` +
 				"the original still writes")
 		case left > 0:
-			return fmt.Errorf("the original was not stopped cleanly, and may still write: try again in %s",
-				(left + time.Second).Truncate(time.Second))
+			return fmt.Errorf("the backup does not show that the original has stopped, so it may still write: "+
+				"try again in %s", (left + time.Second).Truncate(time.Second))
 		}
 	}
 	return nil

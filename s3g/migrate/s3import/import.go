@@ -216,7 +216,10 @@ func (im *importer) reachable(ctx context.Context) error {
 
 // failed returns the error with which the import ends because of a store.
 func (im *importer) failed(s *store, err error) error {
-	if errors.Is(err, context.Canceled) {
+	if errors.Is(err, context.Canceled) && im.Restore {
+		return ozerr.Wrap(ozerr.Canceled, err, "the restore was interrupted. If it has created the bucket, delete "+
+			"the bucket before you repeat the command")
+	} else if errors.Is(err, context.Canceled) {
 		return ozerr.Wrap(ozerr.Canceled, err, "the import was interrupted. Run the same command again to continue")
 	}
 	code, reason := ozerr.Unavailable, s3client.Describe(err)
