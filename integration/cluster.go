@@ -4,6 +4,7 @@ package integration
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,8 @@ type Options struct {
 	Env func(process string) []string
 	// Network gives each process its own node and address. If it is nil, all processes use loopback.
 	Network *Network
+	// Nodes names the node of each process that shares one with other processes.
+	Nodes map[string]string
 }
 
 // Service is the name of the service that several oms of a Cluster form.
@@ -240,7 +243,7 @@ func (l *layout) findHosts() (err error) {
 	}
 	l.hosts = map[string]string{}
 	for _, name := range names {
-		if l.hosts[name], err = l.o.Network.Node(name); err != nil {
+		if l.hosts[name], err = l.o.Network.Node(cmp.Or(l.o.Nodes[name], name)); err != nil {
 			return err
 		}
 	}
@@ -261,11 +264,14 @@ func (l *layout) port(process string) string {
 func (l *layout) process(name, program, http string, own ...string) *Process {
 	p := &Process{Name: name, HTTP: http, log: filepath.Join(l.o.Dir, name+".log")}
 	args := []string{filepath.Join(l.o.Bin, program)}
+	if node := l.o.Nodes[name]; node != "" {
+		args = append(args, "-D", "mini.machine.name="+node)
+	}
 	for _, d := range append(append([]string{}, own...), l.shared...) {
 		args = append(args, "-D", d)
 	}
 	if l.o.Network != nil {
-		args = l.o.Network.Command(name, args...)
+		args = l.o.Network.Command(cmp.Or(l.o.Nodes[name], name), args...)
 	}
 	p.path, p.args = args[0], args[1:]
 	if l.o.Env != nil {

@@ -92,7 +92,7 @@ func (l *Load) Get(ctx context.Context, key string, size int64) error {
 func (l *Load) do(req *http.Request, size int64) error {
 	if l.Signed {
 		req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-		req = signer.SignV4(*req, accessKey, secretKey, "", region)
+		req = signer.SignV4(*req, AccessKey, SecretKey, "", region)
 	}
 	resp, err := l.Client.Do(req)
 	if err != nil {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // Server is a process that is measured.
@@ -20,6 +22,7 @@ type Server struct {
 	URL string
 	PID int
 	cmd *exec.Cmd
+	s3  *minio.Client
 	dir string // to be removed at the end
 }
 

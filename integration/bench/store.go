@@ -17,7 +17,7 @@ import (
 )
 
 // The keys and the region of a store that is measured.
-const accessKey, secretKey, region = "benchmark", "benchmark-secret", "us-east-1"
+const AccessKey, SecretKey, region = "benchmark", "benchmark-secret", "us-east-1"
 
 // StartStore runs the S3 server of a binary, whose name selects the kind of server: weed (SeaweedFS),
 // or otherwise MinIO or a build of ozone, which get the same command line and check signatures. It
@@ -61,9 +61,15 @@ func startServer(ctx context.Context, binary, dir string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return startAt(ctx, api, "env", "MINIO_ROOT_USER="+accessKey, "MINIO_ROOT_PASSWORD="+secretKey, "MINIO_UPDATE=off",
+	args := append(ServerEnv(), binary, "server", "--address", api, "--console-address", console, dir)
+	return startAt(ctx, api, "env", args...)
+}
+
+// ServerEnv returns the environment variables for `minio server` and `ozone server`.
+func ServerEnv() []string {
+	return []string{"MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_UPDATE=off",
 		"MINIO_CI_CD=1", // allows several folders on the disk of the system
-		binary, "server", "--address", api, "--console-address", console, dir)
+	}
 }
 
 // startSeaweedFS runs SeaweedFS on its default ports, because it has a dozen of them.
@@ -85,10 +91,18 @@ func FreeAddress() (string, error) {
 	return l.Addr().String(), l.Close()
 }
 
+// client always returns the same client, so that connections are reused. MakeBucket makes the first call.
 func (s *Server) client() (*minio.Client, error) {
-	return minio.New(strings.TrimPrefix(s.URL, "http://"), &minio.Options{
-		Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: region, MaxRetries: 1,
+	if s.s3 != nil {
+		return s.s3, nil
+	}
+	scheme, host, _ := strings.Cut(s.URL, "://")
+	var err error
+	s.s3, err = minio.New(host, &minio.Options{
+		Secure: scheme == "https", Transport: &http.Transport{MaxIdleConnsPerHost: 64},
+		Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: region, MaxRetries: 1,
 	})
+	return s.s3, err
 }
 
 // PutInParts stores body as the aws CLI does: in parts of 8 MiB, ten at a time.

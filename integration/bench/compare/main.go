@@ -4,6 +4,7 @@
 //
 //	compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone bin/minio bin/weed …
 //	compare -cluster old/bin bin
+//	compare -four-servers [-delay 1ms] path/to/minio bin
 //
 // In the first form each server is one process with one copy (see bench.StartStore), and the job
 // is 4 KiB objects by 32 callers, 64 MiB ones by one, or pages of 1,000 keys by four. With -cluster each argument is a
@@ -70,7 +71,9 @@ func main() {
 	callers := flag.Int("callers", 0, "requests at a time; 0: the usual number for the job")
 	folders := flag.Int("folders", 1, "folders of each server, as for several disks")
 	cluster := flag.Bool("cluster", false, "compare clusters of processes; the arguments are directories with programs")
-	only := flag.Int("job", 0, "with -cluster: only this job, from 1 on")
+	fourServers := flag.Bool("four-servers", false, "compare clusters on four network namespaces; needs root")
+	delay := flag.Duration("delay", 0, "with -four-servers: delay between the servers, in each direction")
+	only := flag.Int("job", 0, "with -cluster or -four-servers: only this job, from 1 on")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -87,11 +90,19 @@ func main() {
 	}
 	if *cluster {
 		jobs, start = clusterJobs, startCluster
-		if *only > 0 && *only <= len(jobs) {
-			jobs = jobs[*only-1 : *only]
-		}
+	} else if *fourServers {
+		jobs = machineJobs()
 	}
-	if err := run(ctx, flag.Args(), start, *rounds, *length, jobs); err != nil {
+	if *only > 0 && *only <= len(jobs) {
+		jobs = jobs[*only-1 : *only]
+	}
+	var err error
+	if *fourServers {
+		err = runOnMachines(ctx, flag.Args(), *delay, *rounds, *length, jobs)
+	} else {
+		err = run(ctx, flag.Args(), start, *rounds, *length, jobs)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -45,17 +44,8 @@ func newStore(ctx context.Context, path string, server *bench.Server, pids []int
 // startCluster starts a cluster on a new directory, which stop removes. programs is the directory
 // with the programs, and may have settings behind it: DIR,KEY=VALUE,…
 func startCluster(ctx context.Context, programs string) (*store, error) {
-	dir, rest, _ := strings.Cut(programs, ",")
-	bin, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, err
-	}
-	settings := map[string]string{}
-	for _, s := range strings.FieldsFunc(rest, func(r rune) bool { return r == ',' }) {
-		key, value, _ := strings.Cut(s, "=")
-		settings[key] = value
-	}
-	dir, err = os.MkdirTemp("", "compare-*")
+	bin, settings := splitSettings(programs)
+	dir, err := os.MkdirTemp("", "compare-*")
 	if err != nil {
 		return nil, err
 	}
@@ -67,20 +57,31 @@ func startCluster(ctx context.Context, programs string) (*store, error) {
 		c.Kill()
 		_ = os.RemoveAll(dir)
 	}
-	var pids []int
+	return newStore(ctx, programs, &bench.Server{URL: c.Endpoint}, pidsOf(c), stop)
+}
+
+// splitSettings splits DIR,KEY=VALUE,…
+func splitSettings(programs string) (dir string, settings map[string]string) {
+	fields := strings.Split(programs, ",")
+	settings = map[string]string{}
+	for _, s := range fields[1:] {
+		key, value, _ := strings.Cut(s, "=")
+		settings[key] = value
+	}
+	return fields[0], settings
+}
+
+func pidsOf(c *integration.Cluster) (pids []int) {
 	for _, p := range c.All() {
 		pids = append(pids, p.PID())
 	}
-	return newStore(ctx, programs, &bench.Server{URL: c.Endpoint}, pids, stop)
+	return pids
 }
 
 // keysOf returns how many keys of a size are read. With large objects it is also the number of keys
 // that are written, so that they do not fill the disk.
 func keysOf(size int) int64 {
-	if size == bench.Large {
-		return 4
-	}
-	return 2000
+	return int64(min(2000, 4*bench.Large/size))
 }
 
 func (s *store) key(size int, n int64) string { return fmt.Sprintf("%d/%d", size, n) }

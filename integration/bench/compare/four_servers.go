@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+)
+
+// machines are four network namespaces, on which a cluster of each store runs on equal terms: erasure coding 2+2,
+// signed requests, and TLS on every connection. The client uses the first machine.
+type machines struct {
+	network   *integration.Network
+	addresses []string
+	dir       string // has the certificate, and the data of all stores
+	stores    int    // how many have been started
+}
+
+const machineCount = 4
+
+// machineJobs returns the rows of the comparison on four servers.
+func machineJobs() (jobs []job) {
+	for _, j := range []job{{size: bench.Small, callers: 1}, {size: bench.Small, callers: 32},
+		{size: 1 << 20, callers: 8}, {size: bench.Large, callers: 1}} {
+		jobs = append(jobs, j, job{get: true, size: j.size, callers: j.callers})
+	}
+	return append(jobs, job{parts: true, size: bench.Large, callers: 1})
+}
+
+// runOnMachines compares stores whose machines are connected by links with a delay in each direction.
+func runOnMachines(ctx context.Context, paths []string, delay time.Duration, rounds int, length time.Duration,
+	jobs []job) (err error) {
+	var m machines
+	if m.network, err = integration.NewNetwork(); err != nil {
+		return err
+	}
+	defer m.network.Close()
+	if m.dir, err = os.MkdirTemp("", "compare-*"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(m.dir)
+	for i := range machineCount {
+		address, err := m.network.Node(strconv.Itoa(i))
+		if err != nil {
+			return err
+		}
+		m.addresses = append(m.addresses, address)
+	}
+	if delay > 0 {
+		stop, err := m.network.Delay(delay)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	if err := m.createKeys(); err != nil {
+		return err
+	}
+	return run(ctx, paths, m.start, rounds, length, jobs)
+}
+
+// createKeys writes the keys of secure mode and a certificate, which this process and its children then trust.
+func (m *machines) createKeys() error {
+	if err := os.Mkdir(m.key(""), 0o700); err != nil {
+		return err
+	}
+	out, err := exec.Command("openssl", "req", "-x509", "-nodes", "-newkey", "rsa:2048", "-subj", "/CN=compare",
+		"-addext", "subjectAltName=IP:"+strings.Join(m.addresses, ",IP:"),
+		"-keyout", m.key("private.key"), "-out", m.key("public.crt")).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("openssl: %w: %s", err, out)
+	}
+	_, _, adminErr := keyfile.LoadOrCreate(m.key("admin.key"))
+	_, _, secretErr := keyfile.LoadOrCreate(m.key("secret.key"))
+	return errors.Join(adminErr, secretErr, os.Setenv("SSL_CERT_FILE", m.key("public.crt")))
+}
+
+func (m *machines) key(name string) string { return filepath.Join(m.dir, "keys", name) }
+
+// start runs a cluster. path is MinIO's program, or a directory with Mini Ozone's programs.
+func (m *machines) start(ctx context.Context, path string) (*store, error) {
+	dir, err := os.MkdirTemp(m.dir, "store-*")
+	if err != nil {
+		return nil, err
+	}
+	m.stores++
+	port := 9000 + m.stores
+	if filepath.Base(path) == "minio" {
+		return m.startMinIO(ctx, path, dir, port)
+	}
+	c, err := integration.Launch(ctx, m.ozoneOptions(path, dir, port))
+	if err != nil {
+		return nil, err
+	}
+	return newStore(ctx, path, m.endpoint(port), pidsOf(c), c.Kill)
+}
+
+func (m *machines) endpoint(port int) *bench.Server {
+	return &bench.Server{URL: fmt.Sprintf("https://%s:%d", m.addresses[0], port)}
+}
+
+// ozoneOptions puts a datanode on each machine, and the gateway on the first. The three oms are on the other machines,
+// so that the result does not depend on which om leads.
+func (m *machines) ozoneOptions(programs, dir string, port int) integration.Options {
+	bin, settings := splitSettings(programs)
+	maps.Copy(settings, map[string]string{
+		"mini.om.encoding.default":        "rs-2-2-1024k",
+		"ozone.client.read.short-circuit": "false",
+		"ozone.security.enabled":          "true",
+		"ozone.admin.key.file":            m.key("admin.key"),
+		"ozone.om.s3.secret.key.file":     m.key("secret.key"),
+		"mini.s3g.root.access.key":        bench.AccessKey,
+		"mini.s3g.root.secret.key":        bench.SecretKey,
+		"mini.s3g.tls.cert.file":          m.key("public.crt"),
+		"mini.s3g.tls.key.file":           m.key("private.key"),
+		"ozone.s3g.https-address":         fmt.Sprintf("%s:%d", m.addresses[0], port),
+	})
+	return integration.Options{
+		Bin: bin, Dir: dir, Conf: settings, OMs: 3, Datanodes: machineCount, Network: m.network,
+		Nodes: map[string]string{"s3g": "0", "om1": "1", "om2": "2", "om3": "3",
+			"datanode0": "0", "datanode1": "1", "datanode2": "2", "datanode3": "3"},
+	}
+}
+
+func (m *machines) startMinIO(ctx context.Context, program, dir string, port int) (*store, error) {
+	args := []string{program, "server", "--quiet", "--certs-dir", m.key(""), "--address", fmt.Sprint(":", port)}
+	for i, address := range m.addresses {
+		args = append(args, fmt.Sprintf("https://%s:%d%s/disk%d", address, port, dir, i))
+	}
+	var servers []*exec.Cmd
+	var pids []int
+	stop := func() {
+		for _, s := range servers {
+			_, _ = s.Process.Kill(), s.Wait()
+		}
+	}
+	for i := range machineCount {
+		line := m.network.Command(strconv.Itoa(i), args...)
+		server := exec.CommandContext(ctx, line[0], line[1:]...)
+		server.Env = append(bench.ServerEnv(), "HOME="+dir, "MINIO_STORAGE_CLASS_STANDARD=EC:2")
+		if err := server.Start(); err != nil {
+			stop()
+			return nil, err
+		}
+		servers, pids = append(servers, server), append(pids, server.Process.Pid)
+	}
+	return newStore(ctx, program, m.endpoint(port), pids, stop)
+}
