@@ -147,7 +147,7 @@ func (s *Server) listen(h *http.Server, addr string) (string, error) {
 	}
 	l = &listener{TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger}
 	if h == s.tls {
-		l = tlsListener{l, h}
+		l = tlsListener{l, h, new(sync.Pool)}
 	}
 	s.listeners.Go(func() {
 		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -6,14 +6,18 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/tlsbatch"
 )
 
 // tlsListener returns a tlsConn for each connection.
 type tlsListener struct {
 	net.Listener
-	server *http.Server
+	server  *http.Server
+	buffers *sync.Pool
 }
 
 func (l tlsListener) Accept() (net.Conn, error) {
@@ -21,12 +25,14 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tlsConn{Conn: tls.Server(c, l.server.TLSConfig), server: l.server}, nil
+	batch := &tlsbatch.Conn{Conn: c, Buffers: l.buffers}
+	return &tlsConn{Conn: tls.Server(batch, l.server.TLSConfig), batch: batch, server: l.server}, nil
 }
 
 // tlsConn is a connection with TLS that sees the heads of its requests. With a *tls.Conn, only net/http would.
 type tlsConn struct {
 	*tls.Conn
+	batch      *tlsbatch.Conn
 	server     *http.Server
 	framing    framing     // of the current request
 	handedOver atomic.Bool // the server has Conn as a connection of its own
@@ -38,6 +44,9 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 	c.framing.scan(p[:n])
 	return n, err
 }
+
+// Write writes to the client.
+func (c *tlsConn) Write(p []byte) (int, error) { return c.batch.WriteRecords(c.Conn, p) }
 
 // ConnectionState performs the handshake: net/http calls it first, in the goroutine of the connection. It speaks
 // HTTP/2, whose lengths are never ambiguous, only on a *tls.Conn, so such a connection is given to it again.

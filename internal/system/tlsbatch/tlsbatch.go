@@ -1,0 +1,66 @@
+// Package tlsbatch sends several TLS records with one system call. crypto/tls makes a call for each record of 16 KiB,
+// which costs more than the encryption.
+package tlsbatch
+
+import (
+	"bytes"
+	"crypto/tls"
+	"net"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	recordBytes = 16 << 10
+	batchBytes  = 7 * recordBytes // with the overhead of the records, a batch fits into 128 KiB
+)
+
+// Conn is the connection below a tls.Conn. Writes pass through unchanged, except during WriteRecords.
+type Conn struct {
+	net.Conn
+	Buffers *sync.Pool // of *bytes.Buffer; an idle connection holds none
+
+	more atomic.Bool   // further records follow at once
+	held *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
+}
+
+// WriteRecords writes p to secure, which must be the TLS connection over c. After an error, the count includes bytes
+// that may not have been sent.
+//
+// The last record sends the last batch. So only a call of secure.Write ever blocks, which secure.Close can interrupt.
+func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
+	if len(p) <= recordBytes {
+		return secure.Write(p)
+	}
+	c.more.Store(true)
+	n, err := secure.Write(p[:(len(p)-1)/recordBytes*recordBytes])
+	c.more.Store(false)
+	if err != nil {
+		return n, err
+	}
+	last, err := secure.Write(p[n:])
+	return n + last, err
+}
+
+// Write sends a record, or adds it to the batch.
+func (c *Conn) Write(record []byte) (int, error) {
+	more := c.more.Load()
+	if c.held == nil {
+		if !more {
+			return c.Conn.Write(record)
+		}
+		if c.held, _ = c.Buffers.Get().(*bytes.Buffer); c.held == nil {
+			c.held = bytes.NewBuffer(make([]byte, 0, batchBytes+recordBytes))
+		}
+	}
+	c.held.Write(record)
+	if more && c.held.Len() < batchBytes {
+		return len(record), nil
+	}
+	if _, err := c.held.WriteTo(c.Conn); err != nil {
+		return 0, err
+	}
+	c.Buffers.Put(c.held)
+	c.held = nil
+	return len(record), nil
+}

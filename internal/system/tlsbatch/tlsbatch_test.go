@@ -1,0 +1,62 @@
+package tlsbatch
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+)
+
+type countedWrites struct {
+	net.Conn
+	writes int
+}
+
+func (c *countedWrites) Write(p []byte) (int, error) {
+	c.writes++
+	return c.Conn.Write(p)
+}
+
+// Each echo arrives only if nothing stays behind in a batch.
+func TestRecordsShareWrites(t *testing.T) {
+	withCertificate := httptest.NewTLSServer(nil)
+	withCertificate.Close()
+	near, far := net.Pipe()
+	_ = near.SetDeadline(time.Now().Add(time.Minute))
+	counted := &countedWrites{Conn: near}
+	batch := &Conn{Conn: counted, Buffers: new(sync.Pool)}
+	client := tls.Client(batch, &tls.Config{InsecureSkipVerify: true, DynamicRecordSizingDisabled: true})
+	server := tls.Server(far, withCertificate.TLS)
+	sizes := []int{1, recordBytes, recordBytes + 1, batchBytes, batchBytes + 1, 1 << 20, 1}
+	var echoing sync.WaitGroup
+	defer echoing.Wait()
+	defer near.Close()
+	echoing.Go(func() {
+		for _, size := range sizes {
+			data, _ := io.ReadAll(io.LimitReader(server, int64(size)))
+			_, _ = server.Write(data) // the client notices errors
+		}
+	})
+	if err := client.Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	for _, size := range sizes {
+		sent, echo := make([]byte, size), make([]byte, size)
+		_, _ = rand.Read(sent)
+		counted.writes = 0
+		n, writeErr := batch.WriteRecords(client, sent)
+		_, readErr := io.ReadFull(client, echo)
+		if err := errors.Join(writeErr, readErr); err != nil || n != size || !bytes.Equal(sent, echo) {
+			t.Fatalf("%d of %d bytes: %v", n, size, err)
+		}
+		if want := (size + batchBytes - 1) / batchBytes; counted.writes != want {
+			t.Errorf("%d bytes took %d writes, want %d", size, counted.writes, want)
+		}
+	}
+}
