@@ -208,10 +208,13 @@ rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MIN
 	@for job in '' -get -large '-large -get'; do bin/compare $$job bin/ozone $(MINIO) $(WEED) || exit 1; done
 	@test -z "$(MINIO)" || for job in '' -get '-callers 1' '-callers 1 -get' -large '-large -get' -parts; do \
 	  echo 'With four folders:'; bin/compare -folders 4 $$job bin/ozone $(MINIO) || exit 1; done
+	@test -z "$(MINIO)" || for delay in 0ms 1ms; do \
+	  echo "With four servers (needs root), and a delay of $$delay:"; \
+	  bin/compare -four-servers -delay $$delay bin $(MINIO) || exit 1; done
 
 .PHONY: beside-minio
-beside-minio: ## the tests that need the real minio, mc and dex in PATH; .ci/peers puts these into bin/peers
-	@for program in minio mc dex; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
+beside-minio: ## the tests that need the real minio and mc in PATH, which .ci/peers downloads; dex is optional
+	@for program in minio mc; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
 	go test -count=1 -p 1 -timeout 60m ./cli/root ./cli/minio/mc ./s3g/minio/admin ./s3g/replication
 	go test -count=1 -timeout 30m ./integration -run '^Test(SingleSignOnWithDex|FireInACluster|HiddenAndForgedPoints)$$'
 

@@ -27,9 +27,10 @@ const rootLong = `ozone is the command line of Mini Ozone, an object store that 
 
 Start a store in this terminal:
 
-  ozone local run
+  ozone server ~/ozone-data           a store with sign-in; it prints its address and its keys
+  ozone local run                     a store for tests, which accepts any access key
 
-Use it from another terminal with any S3 client and any access key:
+Use the store from another terminal with any S3 client. For "ozone local run":
 
   aws --endpoint-url http://localhost:9878 s3 mb s3://photos
   aws --endpoint-url http://localhost:9878 s3 cp cat.jpg s3://photos/
