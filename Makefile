@@ -31,11 +31,20 @@ UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.
 AT_ONCE = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(if $(filter true,$(CI)),1,4))
-UNIT_TESTS = -vet=off -timeout 30m -p $(AT_ONCE) $(UNIT)
+UNIT_FLAGS = -vet=off -timeout 30m -p $(AT_ONCE)
+UNIT_TESTS = $(UNIT_FLAGS) $(UNIT)
+# Without CI=true, these are the only integration tests. The tag nosdk leaves out the few files that import the
+# S3 client of AWS's SDK, which takes long to compile.
+QUICK_TESTS = -short -tags nosdk $(UNIT_FLAGS) ./integration/smoke ./integration/faults $(UNIT)
+# These packages have tests that try fewer cases under the race detector, or none. CI runs them both ways, and the
+# other unit tests only under the race detector.
+RACE_AWARE_FILES = $(shell git grep -lE 'testenv\.(Cases|WithoutRace|Race)|go:build.*race' -- '*.go')
+BOTH_WAYS = $(filter $(patsubst %/,$(MODULE)/%,$(dir $(RACE_AWARE_FILES))),$(UNIT))
 PROCESS_TESTS = -vet=off -timeout 30m -p 1 -parallel 3 $(PROCESSES)
 step = @echo "== $$(date +%T) $(1)"
 # The tests in release/ check the Helm chart and the workflows, and build Helm first.
-ANALYSIS := go build -C internal/lint -o $(CURDIR)/bin/lint . && bin/lint ./... && go test -timeout 30m ./release
+ANALYSIS := go build -C internal/lint -o $(CURDIR)/bin/lint . && bin/lint ./... && go test -timeout 30m ./release \
+  && go test -vet=off -count=1 -run TestDarwin ./internal/coderules
 # Static programs, and one build of each package for programs, tests and lint.
 export CGO_ENABLED := 0
 export GOFLAGS += -trimpath
@@ -116,15 +125,13 @@ down-ha: ## stop it; data is kept
 logs: ## follow the logs
 	$(OZONES3) logs --follow --tail 100
 
-# Tests that compute much try fewer cases under the race detector, or none. So CI runs the unit tests both ways.
-test: rules ## unit tests, the simulation, real programs and clients; CI=true adds the race detector, linters and slow tests
-	$(call step,unit tests)
+test: rules ## unit tests, the simulation, the real servers; CI=true adds slow tests, clients, race detector and linters
 ifneq ($(CI),true)
-	@$(GOTESTSUM) -- -short $(UNIT_TESTS)
-	$(call step,integration)
-	@$(GOTESTSUM) -- -short $(PROCESS_TESTS)
+	$(call step,unit tests; the simulation; the real servers)
+	@$(GOTESTSUM) --hide-summary skipped -- $(QUICK_TESTS)
 else
-	@$(GOTESTSUM) -- $(UNIT_TESTS)
+	$(call step,unit tests that do less under the race detector)
+	@$(GOTESTSUM) -- $(UNIT_FLAGS) $(BOTH_WAYS)
 	$(call step,race detector)
 	@CGO_ENABLED=1 $(GOTESTSUM) -- -race $(UNIT_TESTS)
 	$(call step,integration; the analysis uses the time in which it waits)
@@ -160,7 +167,7 @@ lint: rules analysis ## gofmt, vet, staticcheck, and the rules for imports
 rules:
 	$(call step,rules)
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt'ed:"; echo "$$out"; exit 1; fi
-	go test -count=1 ./internal/coderules
+	go test -vet=off -count=1 -skip TestDarwin ./internal/coderules
 
 analysis:
 	$(ANALYSIS)

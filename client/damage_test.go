@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,7 +22,7 @@ import (
 )
 
 var (
-	damageCases = flag.Int("damage.cases", testenv.Cases(100), "files of datanodes that TestDamagedReplica damages")
+	damageCases = flag.Int("damage.cases", 0, "files of datanodes that TestDamagedReplica damages; 0: the usual number")
 	damageSeed  = flag.Uint64("damage.seed", 0, "its seed; 0 takes one from the clock")
 )
 
@@ -37,7 +38,8 @@ func TestDamagedReplica(t *testing.T) {
 	t.Logf("-damage.seed=%d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	outcomes := map[string]int{}
-	for done := 0; done < *damageCases; {
+	wanted := cmp.Or(*damageCases, testenv.Cases(100))
+	for done := 0; done < wanted; {
 		synctest.Test(t, func(t *testing.T) {
 			n, err := damageWorld(rng.Uint64(), rng, outcomes)
 			if err != nil {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -22,7 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-var powerLosses = flag.Int("power.losses", testenv.Cases(200), "power losses in TestHistoriesWithPowerLoss")
+var powerLosses = flag.Int("power.losses", 0, "power losses in TestHistoriesWithPowerLoss; 0: the usual number")
 
 // storeNode is a datanode with a real container store on a disk in memory.
 type storeNode struct {
@@ -281,9 +282,10 @@ func (p *powerWorld) mustHaveAll(c *Client, have map[int][]byte) error {
 // -power.losses=20000 for a long run.
 func TestHistoriesWithPowerLoss(t *testing.T) {
 	losses, histories := 0, 0
-	for losses < *powerLosses && !t.Failed() {
+	wanted := cmp.Or(*powerLosses, testenv.Cases(200))
+	for losses < wanted && !t.Failed() {
 		rapid.Check(t, func(rt *rapid.T) {
-			if losses >= *powerLosses {
+			if losses >= wanted {
 				return
 			}
 			steps, seed := drawPowerSteps(rt), rapid.Uint64().Draw(rt, "seed")

@@ -31,14 +31,20 @@ func goCommand(ctx context.Context, args ...string) (string, error) {
 	return string(out), nil
 }
 
+// moduleRoot returns the top folder of the repository.
+func moduleRoot(ctx context.Context) (string, error) {
+	root, err := goCommand(ctx, "list", "-m", "-f", "{{.Dir}}", modulePath)
+	return strings.TrimSpace(root), err
+}
+
 // makeVariable returns the value of a variable of the Makefile, for a build without a version.
 func makeVariable(ctx context.Context, name string) (string, error) {
-	root, err := goCommand(ctx, "list", "-m", "-f", "{{.Dir}}", modulePath)
+	root, err := moduleRoot(ctx)
 	if err != nil {
 		return "", err
 	}
 	cmd := exec.CommandContext(ctx, "make", "--no-print-directory", "print-"+name, "VERSION=")
-	cmd.Dir, cmd.Stderr = strings.TrimSpace(root), os.Stderr
+	cmd.Dir, cmd.Stderr = root, os.Stderr
 	out, err := cmd.Output()
 	value := strings.TrimSpace(string(out))
 	if err != nil || value == "" {

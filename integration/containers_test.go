@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -123,24 +121,9 @@ func buildImage(t *testing.T) string {
 const imageName = "mini-ozone:test"
 
 var makeImage = sync.OnceValue(func() error {
-	dir, err := os.MkdirTemp("", "mini-ozone-image")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	for _, args := range [][]string{
-		{"cp", "-r", "../compose", dir},
-		{"mkdir", filepath.Join(dir, "bin")},
-		{"cp", filepath.Join(binDir, "om"), filepath.Join(binDir, "datanode"), filepath.Join(binDir, "s3g"), filepath.Join(binDir, "ozone"), filepath.Join(dir, "bin")},
-		{"docker", "build", "--quiet", "--tag", imageName, "--target", "root", "--file", filepath.Join(dir, "compose", "Dockerfile"), dir},
-	} {
-		if err := runProgram(ctx, args[0], args[1:]...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return BuildImage(ctx, imageName, binDir)
 })
 
 // TestContainers runs the real clients against a cluster of containers. Then one datanode is stopped,

@@ -139,6 +139,7 @@ func startSignOn(t *testing.T, setting, value string) (signOnStore, *conformance
 }
 
 func TestSingleSignOnPolicies(t *testing.T) {
+	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	author := company.Token("k1", map[string]any{"email": "kilgore@kilgore.trout", "groups": []string{"chess", "authors"}})
 	s.checkAuthor(author)
@@ -155,6 +156,7 @@ func TestSingleSignOnPolicies(t *testing.T) {
 
 // A provider can give an address to another person, but never the subject.
 func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
+	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	policy := filepath.Join(t.TempDir(), "homes.json")
 	check(t, os.WriteFile(policy, []byte(`{"Version": "2012-10-17", "Statement": [
@@ -176,6 +178,7 @@ func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
 }
 
 func TestSingleSignOnRolePolicy(t *testing.T) {
+	t.Parallel()
 	s, company, _ := startSignOn(t, "role.policy", "readwrite")
 	keys := s.signOn(company.Token("k1", map[string]any{"policy": "consoleAdmin"}), "&RoleArn=arn:minio:iam:::role/x").keys()
 	s.expect(keys, "mb s/homes", true)
@@ -183,6 +186,7 @@ func TestSingleSignOnRolePolicy(t *testing.T) {
 }
 
 func TestSingleSignOnRefusesTokens(t *testing.T) {
+	t.Parallel()
 	s, company, _ := startSignOn(t, "claim.name", "groups")
 	for _, c := range []struct {
 		signer  *conformance.Provider
@@ -211,6 +215,7 @@ func TestSingleSignOnRefusesTokens(t *testing.T) {
 
 // A session could otherwise outlive the person's account at the provider.
 func TestSingleSignOnBeginsNoOtherSession(t *testing.T) {
+	t.Parallel()
 	s, company, directory := startSignOn(t, "claim.name", "groups")
 	role := &iam.Identity{Kind: iam.Role, Name: "open", Path: "/", ID: "AROAOPEN", MaxSession: 3600,
 		Trust: `{"Statement": {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}}`}
@@ -230,6 +235,7 @@ func TestSingleSignOnBeginsNoOtherSession(t *testing.T) {
 }
 
 func TestSingleSignOnRedeemsOnlyOwnCodes(t *testing.T) {
+	t.Parallel()
 	s, company, _ := startSignOn(t, "scopes", "email,teams")
 	_, listed, _ := (&plainS3{endpoint: s.endpoint, http: newHTTP(t)}).get("/?ozone-signin")
 	var pages []iam.SignInPage

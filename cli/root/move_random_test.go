@@ -1,3 +1,5 @@
+//go:build !nosdk
+
 package root
 
 import (
@@ -24,18 +26,18 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/mini-ozone/mini-ozone/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 var moveSeed = flag.Uint64("move.seed", 1, "seed of the changes in TestMoveRandomChanges")
 
-// moveKey is the static key of both stores, as in MINIO_KMS_SECRET_KEY.
-const moveKey = "my-key:QUJDQUJDQUJDQUJDQUJDQUJDQUJDQUJDQUJDQUJDQUI="
-
 // Between three imports the source changes at random, in every way that an import has to notice. After each, a
 // judge describes both stores. It shares no code with the import: it reads all bytes with AWS's SDK, and signs in
 // with every key that there ever was. The source is a Mini Ozone, and also a MinIO if that program is installed.
 func TestMoveRandomChanges(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t) // TestMove runs the same import
 	start := func(t *testing.T) string {
 		return ozonetest.Start(t, ozonetest.Secure(), ozonetest.Set("mini.s3g.root.access.key", moveRoot), ozonetest.Set("mini.s3g.root.secret.key", moveSecret),
 			ozonetest.Set("ozone.s3g.sse.keys", moveKey), ozonetest.Set("mini.s3g.kms.static", "true")).Endpoint()

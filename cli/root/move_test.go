@@ -27,6 +27,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
+// moveKey is the static key of both stores, as in MINIO_KMS_SECRET_KEY.
+const moveKey = "my-key:QUJDQUJDQUJDQUJDQUJDQUJDQUJDQUJDQUJDQUJDQUI="
+
 const (
 	moveRoot   = "minioadmin"
 	moveSecret = "minio-password"

@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"maps"
 	"math/rand/v2"
@@ -18,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-var powerStates = flag.Int("power.states", testenv.Cases(5000), "disks after a power loss that TestPowerLossStates looks at")
+var powerStates = flag.Int("power.states", 0, "disks after a power loss that TestPowerLossStates looks at; 0: the usual number")
 
 // TestPowerLossStates runs random histories. Before disk operations it copies the disk as a
 // power loss would leave it (vfstest.Mem.Crash: unsynced bytes are torn by sectors, and names
@@ -30,9 +31,10 @@ var powerStates = flag.Int("power.states", testenv.Cases(5000), "disks after a p
 // losses, each in its own copy. -power.states sets their number; use 100000 for a long run.
 func TestPowerLossStates(t *testing.T) {
 	began, states, histories := time.Now(), 0, 0
-	for states < *powerStates && !t.Failed() {
+	wanted := cmp.Or(*powerStates, testenv.Cases(5000))
+	for states < wanted && !t.Failed() {
 		rapid.Check(t, func(rt *rapid.T) {
-			if states >= *powerStates {
+			if states >= wanted {
 				return
 			}
 			p := &powerHistory{model: newModel(rt)}

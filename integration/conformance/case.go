@@ -93,7 +93,8 @@ func Cases() []*Case {
 }
 
 // Run runs every case that applies to tg as a subtest of t named
-// Group/Operation/case. Cases use buckets of their own.
+// Group/Operation/case. Cases use buckets of their own. With -short, open mode
+// leaves out the cases that also run in secure mode.
 func Run(t *testing.T, tg Target) {
 	if tg.Other.AccessKey == "" {
 		tg.Other = User{AccessKey: "other-user", SecretKey: "other-secret"}
@@ -104,6 +105,9 @@ func Run(t *testing.T, tg Target) {
 		t.Run(group, func(t *testing.T) {
 			for _, tc := range cases {
 				if tc.Group() != group || tc.Modes&tg.mode() == 0 || tc.Needs&^tg.Has != 0 {
+					continue
+				}
+				if testing.Short() && tg.mode() == Open && tc.Modes&Secure != 0 {
 					continue
 				}
 				t.Run(strings.TrimPrefix(tc.Name, group+"/"), func(t *testing.T) {

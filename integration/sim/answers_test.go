@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -43,6 +44,7 @@ func newBeliever(t *testing.T, seed uint64) *believer {
 // TestAnswersHold weakens a cluster, asks the status or ok-to-stop at a random moment, destroys all that the answer
 // allows, and reads everything back before any server returns.
 func TestAnswersHold(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	seed := cmp.Or(*firstSeed, 1+rand.Uint64N(1<<32))
 	t.Logf("-sim.seed %d", seed)
@@ -198,6 +200,7 @@ func (b *believer) serversThatMayStop() (allowed []string) {
 // After a start of the oms, the holders of an object stay away. They are not dead yet, but the status must not promise
 // other copies.
 func TestStatusWithoutTheHolders(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		b := newBeliever(t, 1)

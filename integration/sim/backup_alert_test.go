@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestBackupAlertFires applies the rule of compose/monitoring to om's metrics while the link to the backup is down.
 func TestBackupAlertFires(t *testing.T) {
+	testenv.Slow(t)
 	var file struct {
 		Groups []struct {
 			Rules []struct {

@@ -17,11 +17,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written
 // after the snapshot, and must not take new blocks for those. The store is a restored one, whose ids are unusual.
 func TestBackupAfterARollback(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		want := objects{"first": original.store("first", 100)}
 		original.awaitBackup(2 * time.Minute)
@@ -53,6 +55,7 @@ func TestBackupAfterARollback(t *testing.T) {
 
 // TestMovedBackupIsLocked copies a backup to another prefix, where its files can be deleted, and continues it there.
 func TestMovedBackupIsLocked(t *testing.T) {
+	testenv.Slow(t)
 	t.Run("without locks", func(t *testing.T) { moveBackup(t, "") })
 	t.Run("in governance mode", func(t *testing.T) { moveBackup(t, minio.Governance) })
 }
@@ -83,6 +86,7 @@ func moveBackup(t *testing.T, mode minio.RetentionMode) {
 }
 
 func TestEmptiedBucketGetsANewBackup(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
@@ -99,6 +103,7 @@ func TestEmptiedBucketGetsANewBackup(t *testing.T) {
 // TestBackupRemembersHowLongItKeepsPoints: a command or a restored store without the setting must not prune by the
 // default, which is a minute here.
 func TestBackupRemembersHowLongItKeepsPoints(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		at, before := v.points()
@@ -176,6 +181,7 @@ func TestBucketIsPutBack(t *testing.T) {
 
 // TestPackIsLostBeforeItsPoint puts the bucket back to a snapshot from the middle of a round, just before the point.
 func TestPackIsLostBeforeItsPoint(t *testing.T) {
+	testenv.Slow(t)
 	var call atomic.Pointer[func(*http.Request)]
 	change := func(cfg *backup.Config) { cfg.Transport, cfg.PackSize = onRequest{cfg.Transport, &call}, 300<<10 }
 	withBackup(t, false, change, func(c *cluster, v *vault) {
@@ -207,6 +213,7 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 
 // TestJunkAmongThePoints adds files that only have the names of points, and then damages true ones.
 func TestJunkAmongThePoints(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, true, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		c.store("a", 100)
@@ -277,6 +284,7 @@ func (u unversioned) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStoreThatListsNoVersions(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Transport = unversioned{cfg.Transport} }, func(c *cluster, v *vault) {
 		for range 3 {
 			c.store("a", 100)
@@ -289,6 +297,7 @@ func TestStoreThatListsNoVersions(t *testing.T) {
 }
 
 func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.stop("s3g1", "om1", "dn1")
 		clone := newSite(c.t, 1, 1<<30)
@@ -318,6 +327,7 @@ func (s *stalling) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStalledListingIsRepeated(t *testing.T) {
+	testenv.Slow(t)
 	change := func(cfg *backup.Config) { cfg.Transport = &stalling{RoundTripper: cfg.Transport} }
 	withBackup(t, false, change, func(c *cluster, _ *vault) { c.awaitBackup(5 * time.Minute) })
 }
@@ -334,6 +344,7 @@ func (e expired) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestHeadersOfFilesAreIgnored(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 100)}
 		c.awaitBackup(2 * time.Minute)
@@ -345,6 +356,7 @@ func TestHeadersOfFilesAreIgnored(t *testing.T) {
 
 // The store still runs with the old password, and must not take the new key files for damaged ones.
 func TestPasswordIsChanged(t *testing.T) {
+	testenv.Slow(t)
 	for _, locks := range []bool{false, true} {
 		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {
 			withBackup(t, locks, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {

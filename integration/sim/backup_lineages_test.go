@@ -12,10 +12,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func TestResumeWaitsForTheOriginal(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		original.store("a", 100)
 		original.awaitBackup(2 * time.Minute)
@@ -36,6 +38,7 @@ func TestResumeWaitsForTheOriginal(t *testing.T) {
 
 // A rehearsal ends with a resume while the original runs.
 func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		time.Sleep(3 * time.Minute) // for the first check
 		at, points := v.points()
@@ -60,6 +63,7 @@ func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
 
 // The original is idle during the resume, and makes a point before its copy does.
 func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		time.Sleep(5 * time.Minute)
 		at, points := v.points()
@@ -97,6 +101,7 @@ func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
 }
 
 func TestCleanStopMakesALastPoint(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		want := objects{"last": c.store("last", 100)}
@@ -119,6 +124,7 @@ func TestCleanStopMakesALastPoint(t *testing.T) {
 
 // The store knows what an incomplete restore has not found, before anything has tried to read it.
 func TestIncompleteRestoreListsItsMissingObjects(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		for _, key := range []string{"lost", "kept"} {
 			original.store(key, 700<<10)
@@ -152,6 +158,7 @@ func TestIncompleteRestoreListsItsMissingObjects(t *testing.T) {
 
 // A store with one disk becomes a cluster. Objects are read while the gateway is still opening the backup.
 func TestRestoreGrowsOntoACluster(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(small *cluster, v *vault) {
 		want := objects{"old": small.store("old", 700<<10)}
 		small.awaitBackup(2 * time.Minute)

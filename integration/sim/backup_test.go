@@ -91,6 +91,7 @@ func (h *churn) check(t *testing.T, p backup.Point, got objects) {
 // TestEveryPointRestores backs up three oms and five datanodes under faults, over a link that is slow, fails and loses
 // responses. Deleted blocks vanish within seconds, so they do during the rounds.
 func TestEveryPointRestores(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	seed := max(*firstSeed, 1)
 	if *firstSeed == 0 {
@@ -312,6 +313,7 @@ func TestPurgeLeavesTheBackup(t *testing.T) {
 
 // TestStoppedBackupIsMissed starts a store again without the settings of its backup.
 func TestStoppedBackupIsMissed(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		c.awaitBackup(2 * time.Minute)
 		c.stop("s3g1", "om1")
@@ -391,6 +393,7 @@ func TestDamageIsNoticedAndHealed(t *testing.T) {
 
 // TestRestoredStoreIsPaused restores the state from before a lifecycle rule has deleted an object.
 func TestRestoredStoreIsPaused(t *testing.T) {
+	testenv.Slow(t)
 	var events atomic.Int64
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // an idle real connection would stop the simulated clock
@@ -564,6 +567,7 @@ func TestAttackerWithThePassword(t *testing.T) {
 
 // TestRestoreOfLostContainerEnds restores a point whose only pack is damaged.
 func TestRestoreOfLostContainerEnds(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.store("a", 100)
@@ -587,6 +591,7 @@ func TestRestoreOfLostContainerEnds(t *testing.T) {
 
 // TestGoodCopyOfAPackIsRead puts a damaged pack back after the restore has ended without it.
 func TestGoodCopyOfAPackIsRead(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	for _, x := range []struct {
 		disks, packs int
@@ -639,6 +644,7 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 // TestResumeWithADamagedPack checks that no point of a restored store counts as complete while it needs a pack in which
 // the restore has found damage. The daily check reads too few packs to find it.
 func TestResumeWithADamagedPack(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = 1 << 10 }, func(c *cluster, v *vault) {
 		for i := range 100 {
@@ -700,6 +706,7 @@ func (c *cluster) readLost(all objects) {
 
 // TestLossIsKnownAfterARestart asks what "ozone backup wait" asks, at once after each restart.
 func TestLossIsKnownAfterARestart(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		for _, key := range []string{"a", "b"} {
@@ -735,6 +742,7 @@ func TestLossIsKnownAfterARestart(t *testing.T) {
 
 // TestRestoreWithADamagedPart checks that a loss is known even if it concerns no finished object.
 func TestRestoreWithADamagedPart(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	withBackup(t, false, func(*backup.Config) {}, func(c *cluster, v *vault) {
 		ref := client.KeyRef{BucketRef: bucket, Key: "large"}
@@ -851,6 +859,7 @@ func TestDisksTakeTurns(t *testing.T) {
 }
 
 func TestBackupIntoItselfIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		v := newVault(t, false)

@@ -194,6 +194,7 @@ func TestWhoMayWrite(t *testing.T) {
 
 // The journal goes on within 1.5 s after any one disk has begun to hang, and at once after one has failed.
 func TestPauseOfTheJournal(t *testing.T) {
+	testenv.Slow(t)
 	for _, n := range []int{3, 4, 12} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newMachine(t, 1, n)

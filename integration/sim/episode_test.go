@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -26,7 +27,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("sim.seed", 0, "the seed of the first episode; 0 draws one")
-	episodes  = flag.Int("sim.episodes", testenv.Cases(4), "how many episodes TestFaults runs")
+	episodes  = flag.Int("sim.episodes", 0, "how many episodes TestFaults runs; 0: the usual number")
 	onlyFault = flag.String("sim.fault", "", "use only the faults whose names contain this text")
 )
 
@@ -46,7 +47,8 @@ func TestFaults(t *testing.T) {
 		first = 1 + rand.Uint64N(1<<32)
 	}
 	var failed atomic.Bool
-	for seed := first; seed < first+uint64(*episodes); seed++ {
+	wanted := cmp.Or(*episodes, testenv.Cases(4))
+	for seed := first; seed < first+uint64(wanted); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			if failed.Load() {

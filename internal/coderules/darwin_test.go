@@ -26,7 +26,9 @@ type listed struct {
 // macOS finds the same errors, but compiles the standard library and every dependency first,
 // which takes minutes.
 func TestDarwin(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-test", "-deps", "-json=Dir,ImportPath,ForTest,GoFiles,ImportMap", module+"...")
+	// With the tag, this also checks that the tests compile as "make test" builds them without CI=true.
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags=nosdk", "-test", "-deps",
+		"-json=Dir,ImportPath,ForTest,GoFiles,ImportMap", module+"...")
 	cmd.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -2,17 +2,18 @@ package testenv
 
 import "testing"
 
-// Cases returns how many random cases a test tries: n, or a tenth of them under the race
-// detector, where computing takes ten times as long. CI runs all unit tests both ways.
+// Cases returns how many random cases a test tries: n, or a tenth of them with -short and under the race detector,
+// where computing takes ten times as long. CI runs the packages that call it both with n cases and with a tenth.
+// Cases must not be called before the flags are parsed.
 func Cases(n int) int {
-	if Race {
+	if testing.Short() || Race {
 		return max(1, n/10)
 	}
 	return n
 }
 
 // WithoutRace skips a test under the race detector, because it needs much processor time, and
-// other tests run the same goroutines. CI runs all unit tests both ways.
+// other tests run the same goroutines. CI runs the packages that call it both ways.
 func WithoutRace(t testing.TB) {
 	t.Helper()
 	if Race {

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 )
 
 var (
-	damageCases = flag.Int("damage.cases", testenv.Cases(30), "files that TestDamageIsRefusedOrHarmless damages")
+	damageCases = flag.Int("damage.cases", 0, "files that TestDamageIsRefusedOrHarmless damages; 0: the usual number")
 	damageSeed  = flag.Uint64("damage.seed", 0, "its seed; 0 takes one from the clock")
 )
 
@@ -35,7 +36,8 @@ func TestDamageIsRefusedOrHarmless(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	sources := map[string]*damageSource{"killed": killedOM(t), "stopped": stoppedOM(t)}
 	outcomes := map[string]int{}
-	for i := range *damageCases {
+	wanted := cmp.Or(*damageCases, testenv.Cases(30))
+	for i := range wanted {
 		name := slices.Sorted(maps.Keys(sources))[i%len(sources)]
 		what, refused := sources[name].damaged(t, rng)
 		kind, _, _ := strings.Cut(what, " at ")

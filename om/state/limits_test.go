@@ -153,6 +153,7 @@ func largestEncryption() *ompb.Encryption {
 // TestMovesInOneEntryAreBounded: a copy is a short request, but writes a row for each block of its
 // source. An entry that needs more memory than om has would end it at each start.
 func TestMovesInOneEntryAreBounded(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	m := testMachine(t)
 	var blocks []*commonpb.Block

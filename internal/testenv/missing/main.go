@@ -21,7 +21,7 @@ func main() {
 	}
 	if len(names) > 0 {
 		fmt.Printf(
-			"\nTests were skipped because these tools are missing: %s\nTo run them too: sudo apt-get install -y %s\n",
+			"\nSome tests need these tools, which are missing: %s\nTo install them: sudo apt-get install -y %s\n",
 			strings.Join(names, ", "), strings.Join(debs, " "))
 	}
 	if os.Geteuid() != 0 {
