@@ -26,7 +26,7 @@ PROCESSES = $(filter-out %/integration/sim %/integration/conformance,$(shell go 
 # These have no code but their tests, which check files: see the targets rules and analysis.
 CHECKS := $(MODULE)/internal/coderules $(MODULE)/release
 # All others are unit tests. The slowest start first, so that none is left alone at the end.
-SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g om om/raftnode s3g/frontend datanode/store om/state client standalone)
+SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g om om/raftnode s3g/frontend/withstore datanode/store om/state client standalone)
 UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list ./...))
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.
@@ -128,7 +128,7 @@ logs: ## follow the logs
 test: rules ## unit tests, the simulation, the real servers; CI=true adds slow tests, clients, race detector and linters
 ifneq ($(CI),true)
 	$(call step,unit tests; the simulation; the real servers)
-	@$(GOTESTSUM) --hide-summary skipped -- $(QUICK_TESTS)
+	@go test $(QUICK_TESTS)
 else
 	$(call step,unit tests that do less under the race detector)
 	@$(GOTESTSUM) -- $(UNIT_FLAGS) $(BOTH_WAYS)

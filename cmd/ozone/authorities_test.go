@@ -15,10 +15,13 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/notification"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // On several disks, notifications are sent by another process than audit records. Both must trust the folder CAs.
 func TestServerTrustsPrivateAuthorities(t *testing.T) {
+	testenv.Slow(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -24,6 +24,7 @@ import (
 // become equal to them without a command. The targets are buckets of the same cluster, reached through one gateway, so
 // the faults strike both sites.
 func TestReplicationUnderFaults(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := newEpisode(t, cmp.Or(*firstSeed, 33))

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -531,12 +533,12 @@ func TestTheBalancerMovesShards(t *testing.T) {
 	}
 }
 
-var schedules = flag.Uint64("schedules", 40, "number of random schedules of TestRandomSchedules")
+var schedules = flag.Int("schedules", 0, "number of random schedules of TestRandomSchedules; 0: the usual number")
 
 // TestRandomSchedules: whatever happens during conversions and rebuilds, each container can be read from its
 // members at all times. In the end it has its scheme, and nothing else is left.
 func TestRandomSchedules(t *testing.T) {
-	for seed := range *schedules {
+	for seed := range uint64(cmp.Or(*schedules, testenv.Cases(40))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCluster(t, []string{"aaaaaa", "aabbccdd", "abcdefg"}[seed%3], seed)
 			c.flaky, c.cfg.EncodeAfter, c.cfg.DeleteGrace = true, 0, time.Duration(seed%2)*time.Minute

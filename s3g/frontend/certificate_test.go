@@ -2,53 +2,20 @@ package frontend
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
-	"math/big"
-	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
-)
 
-// WriteCertificate creates a certificate with that serial number in dir.
-func WriteCertificate(t testing.TB, dir string, serial int64) (certFile, keyFile string) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(serial), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certFile, keyFile = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	for name, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: cert}, keyFile: {Type: "PRIVATE KEY", Bytes: der}} {
-		if err := os.WriteFile(name, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return certFile, keyFile
-}
+	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
+)
 
 // The approaching expiry of a certificate is logged once, and so is the expiry.
 func TestCertificateExpiryIsLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
-	certFile, keyFile := WriteCertificate(t, t.TempDir(), 1) // for an hour
+	certFile, keyFile := certs.Write(t, t.TempDir(), 1) // for an hour
 	c, err := newCertificate(certFile, keyFile, zerolog.New(&out))
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +39,7 @@ func TestCertificateExpiryIsLoggedOnce(t *testing.T) {
 // A new certificate is in use a second later. An invalid one is not, but the next valid one is.
 func TestCertificateReload(t *testing.T) {
 	dir := t.TempDir()
-	certFile, keyFile := WriteCertificate(t, dir, 1)
+	certFile, keyFile := certs.Write(t, dir, 1)
 	c, err := newCertificate(certFile, keyFile, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +54,7 @@ func TestCertificateReload(t *testing.T) {
 		}
 	}
 	change := func(serial int64) {
-		WriteCertificate(t, dir, serial)
+		certs.Write(t, dir, serial)
 		for _, name := range []string{certFile, keyFile} { // two writes in one tick of the file system's clock
 			if err := os.Chtimes(name, now, now.Add(time.Duration(serial)*time.Second)); err != nil {
 				t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
@@ -29,6 +30,7 @@ func openOzone(t testing.TB) *site { return ozone(t, ozonetest.Set("ozone.securi
 // TestBothSitesEndEqual replicates existing and new objects of every kind, and then changes of them, while the first
 // response to each change is lost. A rename makes an older version the current one.
 func TestBothSitesEndEqual(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	secure := func(t testing.TB) *site { return ozone(t) }
 	for name, c := range map[string]struct {

@@ -1,4 +1,4 @@
-package frontend_test
+package withstore
 
 import (
 	"fmt"
@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
 // A flood of large bodies uses up the memory for them. Further ones get SlowDown, at once or
@@ -149,7 +149,7 @@ func TestConnectionLimit(t *testing.T) {
 // Clients that connect but send nothing, or only part of a request, do not block other clients,
 // with or without TLS.
 func TestConnectionsWithoutRequests(t *testing.T) {
-	cert, key := frontend.WriteCertificate(t, t.TempDir(), 1)
+	cert, key := certs.Write(t, t.TempDir(), 1)
 	s := listening(t, func(c *s3g.Config) {
 		c.MaxConnections, c.ReadHeaderTimeout = 4, time.Hour
 		c.HTTPSAddress, c.CertFile, c.KeyFile = "127.0.0.1:0", cert, key

@@ -1,4 +1,4 @@
-package frontend_test
+package withstore
 
 import (
 	"context"
@@ -17,15 +17,15 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
 // A client that announces a body and never sends it loses its connection, whatever the request
 // is and however many such clients there are. Otherwise a few bytes would occupy a connection
 // forever.
 func TestBodyThatNeverComes(t *testing.T) {
-	cert, key := frontend.WriteCertificate(t, t.TempDir(), 1)
+	cert, key := certs.Write(t, t.TempDir(), 1)
 	s := listening(t, func(c *s3g.Config) {
 		c.StallTimeout, c.MaxInFlight = 200*time.Millisecond, 1 // one refused body is awaited at a time
 		c.HTTPSAddress, c.CertFile, c.KeyFile = "127.0.0.1:0", cert, key

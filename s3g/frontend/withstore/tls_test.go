@@ -1,4 +1,4 @@
-package frontend_test
+package withstore
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
@@ -22,7 +23,7 @@ func openTLS(t testing.TB, store s3g.Store, stall time.Duration) *s3g.Server {
 	t.Helper()
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress, cfg.StallTimeout = "", "127.0.0.1:0", "127.0.0.1:0", stall
-	cfg.CertFile, cfg.KeyFile = frontend.WriteCertificate(t, t.TempDir(), 1)
+	cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
 	s, err := s3g.Open(cfg, store, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +37,7 @@ func serveTLS(t testing.TB, h func(*frontend.Admission, http.ResponseWriter, *ht
 	t.Helper()
 	cfg := frontend.DefaultConfig()
 	cfg.HTTPSAddress, cfg.StallTimeout, cfg.MaxInFlight, cfg.MaxConnections = "127.0.0.1:0", time.Minute, 10, 10
-	cfg.CertFile, cfg.KeyFile = frontend.WriteCertificate(t, t.TempDir(), 1)
+	cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
 	cfg.HTTP2 = true
 	a := frontend.NewAdmission(cfg)
 	s, err := frontend.Open(cfg, a, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h(a, w, r) }), func() {}, zerolog.Nop())
@@ -184,7 +185,7 @@ func TestTLSConfig(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	cfg.CertFile, _ = frontend.WriteCertificate(t, t.TempDir(), 1)
+	cfg.CertFile, _ = certs.Write(t, t.TempDir(), 1)
 	if _, err := s3g.Open(cfg, store, zerolog.Nop()); err == nil {
 		t.Error("a certificate without key is taken")
 	}
@@ -271,7 +272,7 @@ func TestAmbiguousLengthClosesTLS(t *testing.T) {
 func TestHTTP2Off(t *testing.T) {
 	s := listening(t, func(cfg *s3g.Config) {
 		cfg.HTTPSAddress, cfg.HTTP2 = "127.0.0.1:0", false
-		cfg.CertFile, cfg.KeyFile = frontend.WriteCertificate(t, t.TempDir(), 1)
+		cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
 	})
 	do(t, tlsClient(t, false), "GET", "https://"+s.HTTPSAddr()+"/", nil)
 	if c, err := tls.Dial("tcp", s.HTTPSAddr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}); err == nil {
