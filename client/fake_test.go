@@ -68,6 +68,7 @@ type world struct {
 	requests   []*ompb.Request
 	reports    []*ompb.ReportBadReplica
 	released   []*commonpb.Block
+	committing time.Duration // duration of a CommitKey request
 	releasing  time.Duration // duration of a ReleaseBlocks request
 	ended      chan struct{}
 }
@@ -137,6 +138,9 @@ func (w *world) Node(n *commonpb.Node) Blocks {
 // ---- om -------------------------------------------------------------------
 
 func (w *world) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	if req.GetCommitKey() != nil {
+		time.Sleep(w.committing)
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, ozerr.Ended(ctx, "submit")
 	}

@@ -149,13 +149,13 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 		salt = o.Encryption.Salt
 	}
 	failpoint.Hit("client/before-commit-part")
-	resp, err := c.submitOnce(ctx, ompb.New(&ompb.CommitPart{
+	resp, err := c.commit(ctx, blocks, ompb.New(&ompb.CommitPart{
 		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID, Number: limit32(number),
 		Size: size, Etag: digests.ETag, Checksums: mapSlice(digests.Checksums, checksumTo), Blocks: blocks,
 		ExpectedOwner: cmp.Or(o.ExpectedOwner, ref.ExpectedOwner), Salt: salt,
 	}))
 	if err != nil {
-		return Part{}, c.refused(blocks, err)
+		return Part{}, err
 	}
 	return partInfoFrom(resp.GetPart()), nil
 }

@@ -58,7 +58,7 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 		return Object{}, err
 	}
 	failpoint.Hit("client/before-commit")
-	resp, err := c.submitOnce(ctx, ompb.New(&ompb.CommitKey{
+	resp, err := c.commit(ctx, blocks, ompb.New(&ompb.CommitKey{
 		Ref:           bucketRefTo(ref.BucketRef),
 		Key:           ref.Key,
 		Size:          size,
@@ -79,7 +79,7 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 		WriteOffset:   o.WriteOffset,
 	}))
 	if err != nil {
-		return Object{}, c.refused(blocks, err)
+		return Object{}, err
 	}
 	failpoint.Hit("client/after-commit")
 	return objectFrom(resp.GetKey()), nil

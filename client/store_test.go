@@ -451,6 +451,10 @@ func TestRefusedObjectsTakeNoSpace(t *testing.T) {
 		{"wrong bytes", bytes.NewReader(testBytes(2500, 1)), func(int64) (Digests, error) { return Digests{}, bad }, nil, 2500},
 		{"the client is gone", io.MultiReader(bytes.NewReader(testBytes(2500, 1)), iotest.ErrReader(bad)), nil, nil, 2048},
 		{"a condition fails", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.PreconditionFailed, "it is there"), 2500},
+		{"a lock forbids it", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.KeyLocked, "held"), 2500},
+		{"a bad id", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.InvalidArgument, "no id"), 2500},
+		{"not allowed", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.PermissionDenied, "no"), 2500},
+		{"too late", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.Timeout, "outcome unknown"), 0},
 		{"no answer", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.Unavailable, "outcome unknown"), 0},
 		{"empty", bytes.NewReader(nil), nil, ozerr.New(ozerr.PreconditionFailed, "it is there"), 0},
 	} {
@@ -470,6 +474,32 @@ func TestRefusedObjectsTakeNoSpace(t *testing.T) {
 				}
 				if got != c.want {
 					t.Errorf("blocks of %d bytes were released, want %d", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+// A caller that gives up just before or during a commit that om refuses leaves no blocks behind.
+func TestCanceledCommitLeavesNoBlocks(t *testing.T) {
+	for name, after := range map[string]time.Duration{"before": time.Second, "during": 3 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(3, 3, 2)
+			w.committing = 2 * time.Second
+			inWorld(t, w, func(t *testing.T, c *Client) {
+				w.omFault = func(req *ompb.Request) error {
+					if req.GetCommitKey() != nil {
+						return ozerr.New(ozerr.QuotaExceeded, "the bucket is full")
+					}
+					return nil
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				defer time.AfterFunc(after, cancel).Stop()
+				slowly := func(int64) (Digests, error) { time.Sleep(2 * time.Second); return Digests{}, nil }
+				_, err := c.PutObject(ctx, keyNamed("key"), bytes.NewReader(testBytes(20, 1)), PutOptions{Finish: slowly})
+				synctest.Wait()
+				if err == nil || len(w.released) != 1 {
+					t.Errorf("%d blocks were released after the error %v", len(w.released), err)
 				}
 			})
 		})

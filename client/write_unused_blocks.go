@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -44,20 +45,40 @@ func (u *unused) take() []*commonpb.Block {
 	return blocks
 }
 
-// refused handles om's refusal of an object or part, and returns the error for the caller. If
-// the refusal is final, it gives the blocks back: om remembers its response, so a delayed
-// repetition of the request cannot use them. After any other error a repetition might, so the
-// blocks stay until their container is fenced.
+// commit submits the request that gives new blocks to an object or a part. Once the request has begun, only the
+// deadline of ctx ends it. A cancellation would leave the outcome unknown, so an S3 client could fill the disks beyond
+// every quota by closing its connections at the right moment.
+func (c *Client) commit(ctx context.Context, blocks []*commonpb.Block, req *ompb.Request) (*ompb.Response, error) {
+	if ctx.Err() != nil {
+		c.release(blocks)
+		return nil, ozerr.Ended(ctx, "committing")
+	}
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(c.cfg.OMTimeout)
+	}
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	defer cancel()
+	resp, err := c.submitOnce(ctx, req)
+	if err != nil {
+		return nil, c.refused(blocks, err)
+	}
+	return resp, nil
+}
+
+// refused handles the failure of a commit, and returns the error for the caller. A refusal of the request is final, so
+// the blocks are given back: om remembers its response, and a delayed repetition of the request cannot use them.
 func (c *Client) refused(blocks []*commonpb.Block, err error) error {
 	switch ozerr.CodeOf(err) {
-	case ozerr.PreconditionFailed, ozerr.BucketNotFound, ozerr.KeyNotFound, ozerr.NoSuchUpload, ozerr.WrongBucketOwner,
-		ozerr.EncryptionRequired,
-		ozerr.InvalidWriteOffset, ozerr.TooManyParts, ozerr.QuotaExceeded, ozerr.InvalidRequest, ozerr.NotSupported,
-		ozerr.NoObjectLock:
-		c.release(blocks)
+	case ozerr.Unavailable, ozerr.Timeout, ozerr.Canceled, ozerr.Internal, ozerr.NotLeader, ozerr.DiskFull,
+		ozerr.DiskFailed, ozerr.AdminKeyRefused:
+		// These errors are about om or the connection. An attempt may still succeed, so the blocks stay until their
+		// container is fenced.
 	case ozerr.ContainerNotFound: // om was restored from an older backup, or has forgotten the empty container
 		c.leases.forget()
 		return ozerr.New(ozerr.Unavailable, "om no longer knows these blocks, send them again: %v", err)
+	default:
+		c.release(blocks)
 	}
 	return err
 }
