@@ -148,3 +148,19 @@ func TestNoCopyOverwritesAnother(t *testing.T) {
 		t.Errorf("%d versions were acknowledged, and %d exist", acknowledged, got)
 	}
 }
+
+// At a MinIO target, these ids would name other versions.
+func TestAmbiguousIDsAreRefused(t *testing.T) {
+	b := &ompb.BucketInfo{Versioning: enabled}
+	for id, accepted := range map[string]bool{
+		"18f59603-a557-1948-0000-000000000001": true,
+		"3HL4kqtJlcpXroDTDmJ.rmSpXd3dIbrH":     true,
+		"18F59603-A557-1948-0000-000000000001": false,
+		"18F59603A55719480000000000000001":     false,
+		"18f59603a55719480000000000000001    ": false,
+	} {
+		if err := checkForeignID(b, id); (err == nil) != accepted {
+			t.Errorf("%q: %v", id, err)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/precondition"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -95,7 +96,7 @@ func checkForeignID(b *ompb.BucketInfo, id string) error {
 	if id == "" || id == nullVersion {
 		return nil
 	}
-	if _, own := parseVersionID(id); own || !isVersionID(id) {
+	if _, own := parseVersionID(id); own || !isVersionID(id) || versionid.Ambiguous(id) {
 		return ozerr.New(ozerr.InvalidArgument, "%.80q is not a version id of another store", id)
 	}
 	if b.Versioning != enabled {

@@ -19,3 +19,11 @@ func Other(id string) string {
 	}
 	return Dashed(id)
 }
+
+// Ambiguous reports whether another store could take id for a different id. MinIO ignores surrounding white space and
+// the case of a UUID, so replicating a version with such an id would replace or delete another version there.
+func Ambiguous(id string) bool {
+	lower := strings.ToLower(id)
+	isUUID := Other(lower) != lower
+	return id != strings.TrimSpace(id) || (isUUID && id != lower)
+}
