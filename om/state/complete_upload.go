@@ -28,7 +28,7 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	if u.info == nil {
 		return c.repeatComplete(u, r)
 	}
-	if err := checkPartList(r.Parts); err != nil {
+	if err := cmp.Or(checkPartList(r.Parts), u.checkEncryption()); err != nil {
 		return nil, err
 	}
 	stored, blocks := c.parts(u)

@@ -53,6 +53,15 @@ func checkEncryption(b *ompb.BucketInfo, e *ompb.Encryption) error {
 	return checkShort(e.Kind, e.Algorithm, e.KeyId, e.CustomerKeyMd5)
 }
 
+// checkEncryption checks an upload against the present settings of its bucket, which may have changed since the upload
+// began. The error is never EncryptionRequired, because a retry would not help.
+func (u *upload) checkEncryption() error {
+	if u.info.Encryption == nil && u.bucket.Encryption != nil {
+		return ozerr.New(ozerr.InvalidRequest, "bucket %q now encrypts by default: begin a new upload", u.bucket.Name)
+	}
+	return checkEncryption(u.bucket, u.info.Encryption)
+}
+
 // sameDataKey reports whether bytes with these encryptions can be parts of one object.
 func sameDataKey(a, b *ompb.Encryption) bool {
 	return (a == nil) == (b == nil) && a.GetKind() == b.GetKind() &&

@@ -141,13 +141,14 @@ func TestEncryptedUpload(t *testing.T) {
 	m.must(sealed(open, 1, 1000, "", block(9, 1000)))
 }
 
-// Once a bucket has default encryption, it rejects plain data. Existing objects, and uploads that
-// have already begun, are not affected.
+// Once a bucket has default encryption, it rejects plain data, also in uploads that have already begun. Existing
+// objects are not affected.
 func TestEncryptionRequired(t *testing.T) {
 	m := testMachine(t)
 	m.must(commit("bkt", "before", nil, block(1, 10)))
 	m.must(commitSealed("sealed", sealedBy("SSE-S3", "s"), 10, block(2, 26)))
 	begun := m.must(createUpload("bkt", "begun")).GetUpload().GetUploadId()
+	m.must(part("bkt", "begun", begun, 1, md5Hex("p"), block(5, 10)))
 	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_Encryption{Encryption: &ompb.DefaultEncryption{Algorithm: "AES256"}}}))
 
 	m.wants(commit("bkt", "k", nil, block(3, 10)), ozerr.EncryptionRequired)
@@ -155,8 +156,8 @@ func TestEncryptionRequired(t *testing.T) {
 	m.wants(createUpload("bkt", "k"), ozerr.EncryptionRequired)
 	m.must(commitSealed("k", sealedBy("SSE-C", "s"), 10, block(4, 26)))
 	m.must(copyOf("bkt", "sealed", "bkt", "k"))
-	m.must(part("bkt", "begun", begun, 1, md5Hex("p"), block(5, 10)))
-	m.must(complete("bkt", "begun", begun, &ompb.Part{Number: 1, Etag: md5Hex("p")}))
+	m.wants(part("bkt", "begun", begun, 2, md5Hex("p"), block(7, 10)), ozerr.InvalidRequest)
+	m.wants(complete("bkt", "begun", begun, &ompb.Part{Number: 1, Etag: md5Hex("p")}), ozerr.InvalidRequest)
 	m.must(get("bkt", "before"))
 
 	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_Encryption{Encryption: &ompb.DefaultEncryption{}}}))

@@ -93,7 +93,8 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 		return nil, ozerr.New(ozerr.InvalidRequest, "part of %d blocks exceeds the limit of %d",
 			len(r.Blocks), maxPartBlocks)
 	}
-	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkSalt(u.info.Encryption, r.Salt)); err != nil {
+	err := errors.Join(checkDigests(r.Etag, r.Checksums), checkSalt(u.info.Encryption, r.Salt), u.checkEncryption())
+	if err != nil {
 		return nil, err
 	}
 	if err := c.checkBlocks(r.Blocks, storedSize(u.info.Encryption, r.Size), u.info.Encryption == nil); err != nil {
