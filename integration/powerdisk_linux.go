@@ -22,6 +22,7 @@ import (
 type PowerDisk struct {
 	dir, image string
 	mounted    bool
+	below      *PowerDisk // holds the image of a Btrfs; nil for ext4
 }
 
 // ErrNoPowerDisk means that the tests cannot mount a file system on this machine.
@@ -56,8 +57,23 @@ func NewPowerDisk(ctx context.Context, dir, image string, size int64) (*PowerDis
 	return d, nil
 }
 
+// NewBtrfsPowerDisk is NewPowerDisk for Btrfs, which cannot be shut down like ext4. So its image is on another
+// PowerDisk, whose power is cut instead. That also loses the writes that Btrfs has issued but not flushed.
+func NewBtrfsPowerDisk(ctx context.Context, dir, image string, size int64) (*PowerDisk, error) {
+	below, err := NewPowerDisk(ctx, dir+".below", image, 2*size)
+	if err != nil {
+		return nil, err
+	}
+	d := &PowerDisk{dir: dir, image: filepath.Join(below.dir, "btrfs"), below: below}
+	if err := errors.Join(os.WriteFile(d.image, nil, 0o600), os.Truncate(d.image, size), os.MkdirAll(dir, 0o750),
+		runProgram(ctx, "mkfs.btrfs", "-q", d.image), syncPath(below.dir), d.mount(ctx)); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
 func (d *PowerDisk) mount(ctx context.Context) error {
-	err := runProgram(ctx, "mount", "-t", "ext4", "-o", "loop,commit=300", d.image, d.dir)
+	err := runProgram(ctx, "mount", "-o", "loop,commit=300", d.image, d.dir)
 	d.mounted = err == nil
 	return err
 }
@@ -120,6 +136,9 @@ func ignoreGone(err error) error {
 // Cut cuts the power. First freeze the programs that have open files on the disk: an fsync in progress
 // may return nil although its bytes are lost. End these programs before Restore.
 func (d *PowerDisk) Cut() error {
+	if d.below != nil {
+		return d.below.Cut()
+	}
 	f, err := os.Open(d.dir)
 	if err != nil {
 		return err
@@ -135,6 +154,11 @@ func (d *PowerDisk) Cut() error {
 func (d *PowerDisk) Restore(ctx context.Context) error {
 	if err := d.unmount(ctx); err != nil {
 		return err
+	}
+	if d.below != nil {
+		if err := d.below.Restore(ctx); err != nil {
+			return err
+		}
 	}
 	if err := d.mount(ctx); err != nil {
 		return err
@@ -161,5 +185,8 @@ func (d *PowerDisk) unmount(ctx context.Context) error {
 
 // Close unmounts the file system and removes it.
 func (d *PowerDisk) Close() error {
+	if d.below != nil {
+		return errors.Join(d.unmount(context.Background()), d.below.Close())
+	}
 	return errors.Join(d.unmount(context.Background()), os.Remove(d.image))
 }

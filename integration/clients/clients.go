@@ -41,6 +41,7 @@ func All() []Client {
 		{"s3fs", S3FS},
 		{"restic", Restic},
 		{"goofys", Goofys},
+		{"geesefs", GeeseFS},
 	}
 }
 

@@ -102,25 +102,40 @@ func S3FS(t *testing.T, ep Endpoint) {
 	c.run("fusermount3", "-u", dir)
 }
 
-// Goofys mounts a bucket with goofys, if there is a binary ($GOOFYS or in PATH). There is no package of
-// it, so integration/conformance always replays the requests that it sends.
-func Goofys(t *testing.T, ep Endpoint) {
-	bin := os.Getenv("GOOFYS")
-	if bin == "" {
-		path, err := exec.LookPath("goofys")
-		if err != nil {
-			t.Skip("SKIPPED VISIBLY: no goofys binary ($GOOFYS or PATH); its request sequence is replayed by conformance")
-		}
-		bin = path
+// Goofys mounts a bucket with goofys, if that is in PATH. There is no package of it, so integration/conformance
+// always replays the requests that it sends.
+func Goofys(t *testing.T, ep Endpoint) { mountLikeGoofys(t, ep, "goofys") }
+
+// GeeseFS mounts a bucket with the successor of goofys, if that is in PATH.
+func GeeseFS(t *testing.T, ep Endpoint) { mountLikeGoofys(t, ep, "geesefs") }
+
+func mountLikeGoofys(t *testing.T, ep Endpoint, program string) {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		t.Skipf("SKIPPED VISIBLY: %s is not in PATH", program)
 	}
-	c := newCommand(t, ep)
-	newS3(t, ep).makeBucket("goofys-bucket")
-	dir := filepath.Join(c.dir, "mnt")
-	_ = os.Mkdir(dir, 0o755)
-	c.run(bin, "--endpoint", ep.URL, "goofys-bucket", dir)
-	t.Cleanup(func() { _, _ = c.try("fusermount3", "-u", "-z", dir) })
+	c, bucket := newCommand(t, ep), program+"-bucket"
+	newS3(t, ep).makeBucket(bucket)
+	mount := func(name string) string {
+		dir := filepath.Join(c.dir, name)
+		c.run("mkdir", dir)
+		c.run(path, "--endpoint", ep.URL, bucket, dir)
+		t.Cleanup(func() { _, _ = c.try("fusermount3", "-u", "-z", dir) })
+		return dir
+	}
+	dir := mount("first")
 	fileWork(t, c, dir)
-	c.run("fusermount3", "-u", dir)
+
+	// geesefs answers from its cache, so only a second mount shows what the store has.
+	kept := c.file("kept", 30<<20)
+	c.run("dd", "if="+kept, "of="+dir+"/draft", "bs=1M", "conv=fsync")
+	c.run("mv", dir+"/draft", dir+"/kept")
+	c.run("sync", dir)
+	second := mount("second")
+	sameFiles(t, kept, second+"/kept")
+	if names := strings.TrimSpace(c.run("ls", second)); names != "kept" {
+		t.Errorf("the bucket has %q", names)
+	}
 }
 
 // fileWork works with files in a mounted directory like a person.
