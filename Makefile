@@ -41,6 +41,8 @@ QUICK_TESTS = -short -tags nosdk $(UNIT_FLAGS) ./integration/smoke ./integration
 RACE_AWARE_FILES = $(shell git grep -lE 'testenv\.(Cases|WithoutRace|Race)|go:build.*race' -- '*.go')
 BOTH_WAYS = $(filter $(patsubst %/,$(MODULE)/%,$(dir $(RACE_AWARE_FILES))),$(UNIT))
 PROCESS_TESTS = -vet=off -timeout 30m -p 1 -parallel 3 $(PROCESSES)
+# These define the bytes on disks and in backups.
+FORMATS := ./internal/crc32c ./internal/ombackup ./client/stripe ./datanode/store/format ./om/table ./s3g/encryption/sse
 step = @echo "== $$(date +%T) $(1)"
 # The tests in release/ check the Helm chart and the workflows, and build Helm first.
 ANALYSIS := go build -C internal/lint -o $(CURDIR)/bin/lint . && bin/lint ./... && go test -timeout 30m ./release \
@@ -224,6 +226,13 @@ beside-minio: ## the tests that need the real minio and mc in PATH, which .ci/pe
 	@for program in minio mc; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
 	go test -count=1 -p 1 -timeout 60m ./cli/root ./cli/minio/mc ./s3g/minio/admin ./s3g/replication
 	go test -count=1 -timeout 30m ./integration -run '^Test(SingleSignOnWithDex|FireInACluster|HiddenAndForgedPoints)$$'
+
+# The kernel runs the programs with qemu-user, once Debian's qemu-user-static and binfmt-support are installed.
+.PHONY: arm64
+arm64: ## the tests of the formats and of real stores, built for arm64; other processors need qemu-user
+	GOARCH=arm64 go build -ldflags '$(SERVER_LDFLAGS)' -o bin/arm64/ ./cmd/...
+	GOARCH=arm64 go test -short -vet=off -timeout 30m $(FORMATS)
+	MINI_OZONE_BIN=$(CURDIR)/bin/arm64 go test -count=1 -vet=off ./integration -run '^Test(GoldenData|LocalRun)$$'
 
 .PHONY: erasure
 erasure: build ## erasure coding beside replicas: space, reads, conversion, rebuilding. ERASURE='-scheme rs-2-2 -size 10GiB'
