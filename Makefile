@@ -230,7 +230,7 @@ beside-minio: ## the tests that need the real minio and mc in PATH, which .ci/pe
 # The kernel runs the programs with qemu-user, once Debian's qemu-user-static and binfmt-support are installed.
 .PHONY: arm64
 arm64: ## the tests of the formats and of real stores, built for arm64; other processors need qemu-user
-	GOARCH=arm64 go build -ldflags '$(SERVER_LDFLAGS)' -o bin/arm64/ ./cmd/...
+	GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/arm64/ ./cmd/ozone
 	GOARCH=arm64 go test -short -vet=off -timeout 30m $(FORMATS)
 	MINI_OZONE_BIN=$(CURDIR)/bin/arm64 go test -count=1 -vet=off ./integration -run '^Test(GoldenData|LocalRun)$$'
 
