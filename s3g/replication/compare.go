@@ -19,7 +19,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-const errNewer = refusal("the target has a newer object: delete it there, or write this one again")
+// writeAgain is the advice for sites that disagree about the current object. It asks for no deletion at the target,
+// whose object may be the last copy, or one that a rule keeps on purpose.
+const writeAgain = "it was written there, or a rule that sends no deletions has kept it. If the target replicates to " +
+	"this bucket, wait there first. To make both alike, save what you need from the target, and then write the " +
+	"right object here"
+
+const (
+	errNewer  = refusal("the target has a newer object with other content or metadata: " + writeAgain)
+	errSameID = refusal("the target has other content with the id of this version")
+)
+
+// difference returns the error for an object at the target that is no copy of this version. It advises a resync only
+// if sendObject would replace that object.
+func (v *version) difference(remote s3client.Version) error {
+	switch {
+	case remote.HasID():
+		return errSameID
+	case v.mayBeNewer(remote):
+		return errNewer
+	}
+	return errLacking
+}
 
 // mayBeNewer reports whether the object at the target may have been written after this version.
 func (v *version) mayBeNewer(remote s3client.Version) bool {

@@ -99,7 +99,7 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		case v.HasID():
 			// The version was replaced under the same id at one of the two sites. The target may have
 			// the only genuine copy.
-			return 0, refusal("the target has other content with the id of this version")
+			return 0, errSameID
 		case v.mayBeNewer(remote):
 			if err := v.compareContent(ctx, remote); err != nil {
 				return 0, err

@@ -22,7 +22,7 @@ const errIncomparable = refusal("the target has another ETag, and this command c
 func (v *verifier) checkContent(ctx context.Context, ours *version, there s3client.Version) error {
 	switch {
 	case !ours.sameForm(there) || (!there.HasID() && !ours.sameMetadata(there)):
-		return errLacking
+		return ours.difference(there)
 	case ours.ETag == there.ETag || ours.Size == 0:
 		return nil
 	}
@@ -41,7 +41,7 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, there s3clie
 		if sum, err := md5Of(resp.Body, part.Size); err != nil {
 			return unanswered(err)
 		} else if sum != part.ETag {
-			return errLacking
+			return ours.difference(there)
 		}
 	}
 	return nil

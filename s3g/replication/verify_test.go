@@ -194,3 +194,23 @@ func TestVerifyAppliesTheTagsOfLifecycleRules(t *testing.T) {
 	to.tag("old", "", map[string]string{"keep": "no"})
 	from.wantVerdict("")
 }
+
+func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
+	t.Parallel()
+	for _, versions := range []bool{true, false} {
+		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {
+			from, to := ozone(t).create(true), ozone(t).create(versions)
+			target := from.replicateTo(to.url)
+			check(t, from.s3.RemoveBucketReplication(from.ctx, bucket))
+			keep := replication.RuleOptions{KeepsDeleted: true}
+			check(t, replication.AddRule(from.ctx, from.store.Client(), target, keep))
+			from.put("key", "old")
+			kept := from.put("key", "new")
+			from.settle(0)
+			from.remove("key", kept)
+			from.wantVerdict("save what you need from the target, and then write the right object here")
+			from.put("key", "old")
+			from.wantVerdict("")
+		})
+	}
+}

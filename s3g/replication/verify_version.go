@@ -22,9 +22,8 @@ const (
 	errLacking = refusal(`the target lacks it or has other content: "ozone replicate resync" sends it`)
 	errSurplus = refusal("only the target has it: delete it there, or copy it here. If the target replicates to " +
 		"this bucket, wait there first")
-	errOtherCurrent = refusal("another version is current at the target: delete that version there, or write the " +
-		"right one here. If the target replicates to this bucket, wait there first")
-	errAttributes = refusal("the target has other tags or weaker locks: set the right ones here")
+	errOtherCurrent = refusal("another version is current at the target: " + writeAgain)
+	errAttributes   = refusal("the target has other tags or weaker locks: set the right ones here")
 )
 
 // checkCopy returns an error unless the target has a version of the source, or is not meant to have it.
