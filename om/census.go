@@ -98,7 +98,7 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 	if c.Data, err = t.repair.Copies(fresh, s.cfg.Blocks.LeastReplicas(3)); err != nil {
 		return nil, nil, err
 	}
-	c.Services = append(c.Services, s.writeService(c.Servers))
+	c.Services = append(c.Services, s.writeService(t, c.Servers))
 	s.countOMs(c, oms, t.term, logged)
 	if s.cfg.DiskSet != nil {
 		set, err := s.cfg.DiskSet()
@@ -189,12 +189,14 @@ func (s *Server) leastReplicas() int {
 }
 
 // writeService returns the datanodes that take new blocks.
-func (s *Server) writeService(datanodes []safety.Server) safety.Service {
-	service := safety.Service{Group: safety.Group{Need: s.leastReplicas()},
-		Outage: "Too few disks could take new objects, so uploads would fail."}
+func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.Service {
+	replicas := safety.Group{Need: s.leastReplicas(), Wanted: t.blocks.NodesPerWrite()}
+	service := safety.Service{Group: replicas, Outage: "Too few disks could take new objects, so uploads would fail."}
 	for _, n := range datanodes {
 		if s.view.AllUsable([]string{n.ID}, s.cfg.Blocks.MinFree) {
 			service.Copies = append(service.Copies, safety.Copy{Server: n.ID, Condition: safety.Good})
+		} else if s.view.AllUsable([]string{n.ID}, 0) {
+			service.Full = append(service.Full, safety.Copy{Server: n.ID})
 		}
 	}
 	return service

@@ -41,6 +41,12 @@ func (m *Manager) Room(nodes []fleet.Status, redundancy *ompb.ReplicationConfig)
 	return fleet.RoomOn(nodes, scheme, replicas, m.cfg.MinFree)
 }
 
+// NodesPerWrite returns how many datanodes must have room for a write with the default redundancy, if that many work.
+func (m *Manager) NodesPerWrite() int {
+	scheme := m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
+	return max(m.alloc.view.Copies(m.cfg.Replication), scheme.Parity+1)
+}
+
 // layout returns the scheme of the request's blocks with the datanodes that work and have room; zero for replicas.
 //
 // Invariant: missing or full datanodes lower the number of data shards, never that of parity shards. Only if too few

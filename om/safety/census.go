@@ -70,6 +70,9 @@ type Group struct {
 type Service struct {
 	Group
 	Outage string // the sentence that says what would happen
+
+	// Full holds the servers that work, but have no room. Only failures lower the need from Wanted to Need.
+	Full []Copy
 }
 
 // GoodCopies returns a good copy on each of the servers.

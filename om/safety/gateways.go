@@ -96,7 +96,7 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 
 // AddGateways adds gateways to the census. At least one of them must keep running.
 func (c *Census) AddGateways(gateways []Server) {
-	service := Service{Group{Need: 1}, "No other gateway is running, so S3 requests would fail."}
+	service := Service{Group: Group{Need: 1}, Outage: "No other gateway is running, so S3 requests would fail."}
 	for _, s := range gateways {
 		service.Copies = append(service.Copies, Copy{s.ID, Good})
 	}

@@ -56,11 +56,24 @@ func (x *index) objections(stopped []int) (reasons []string) {
 			english.Plural(x.Metadata.Need, "current copy", "current copies"), x.remaining(x.Metadata, stopped)))
 	}
 	for _, service := range x.Services {
+		service.Need = x.needWithout(service, stopped)
 		if x.dependsOn(service.Group, stopped) {
 			reasons = append(reasons, service.Outage)
 		}
 	}
 	return reasons
+}
+
+// needWithout returns how many servers a service would need after some have stopped. It follows the rule of the block
+// allocator (leastNodes): a write makes do with fewer replicas if datanodes have failed, but not if they are full.
+func (x *index) needWithout(s Service, stopped []int) int {
+	working := x.remaining(s.Group, stopped)
+	for _, full := range x.holders(Group{Copies: s.Full}, Gone) {
+		if !slices.Contains(stopped, full) {
+			working++
+		}
+	}
+	return max(s.Need, min(s.Wanted, working))
 }
 
 // dependsOn reports whether one of the servers has a copy, however bad, and the others have too few good ones.

@@ -20,7 +20,7 @@ type MemberDisk struct {
 // UseDisks changes the census of a single om and its datanodes into that of a store on several disks. Each
 // disk takes the condition of its datanode, which has just checked the disk.
 func (c *Census) UseDisks(set DiskSet) {
-	server := Service{c.Metadata, "This store has only one server."}
+	server := Service{Group: c.Metadata, Outage: "This store has only one server."}
 	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
 	c.Metadata = Group{Need: 1, Wanted: set.JournalCopies}
 	for i, s := range c.Servers {

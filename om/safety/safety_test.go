@@ -172,3 +172,15 @@ func TestGatewaysThatAreNeeded(t *testing.T) {
 		t.Error("a gateway may stop during a restore")
 	}
 }
+
+// Two datanodes take a write if the others are stopped, but not while a full one runs.
+func TestFullDatanodeRaisesTheNeedOfWrites(t *testing.T) {
+	c := threeMachines()
+	c.Services = []Service{{Group: Group{GoodCopies([]string{"dn0", "dn1", "dn2"}), 2, 3},
+		Full: []Copy{{Server: "dn3"}}, Outage: "Uploads would fail."}}
+	for names, want := range map[string]bool{"dn0": false, "dn3": true, "dn0 dn3": true, "dn0 dn1": false} {
+		if answer, err := c.MayStop(strings.Fields(names)); err != nil || answer.Ok != want {
+			t.Errorf("%s: %v, %v", names, answer, err)
+		}
+	}
+}

@@ -56,7 +56,7 @@ func fullDisks(f *Facts) *ompb.Problem {
 		}
 	}
 	return warning("disks-without-room", plural(len(full), "disk")+" without room for new data",
-		"What is stored there can be read, but copies of other containers cannot be made there.",
+		"Neither new objects nor copies of other containers can be stored there.",
 		"Remove the reason. If it is missing inodes, delete small files that do not belong to the store.", full)
 }
 
