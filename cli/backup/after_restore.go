@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
@@ -43,6 +44,7 @@ func Wait(ctx context.Context, s *cli.Session, c *client.Client) error {
 	}
 	var bar cli.Progress
 	defer func() { bar.Close() }()
+	var room roomWatch
 	for worked := (time.Time{}); ; {
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
 		all := state.GetRestore().GetBytes()
@@ -61,10 +63,37 @@ func Wait(ctx context.Context, s *cli.Session, c *client.Client) error {
 		case time.Since(worked) > patience:
 			return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
 		}
+		if err := room.check(ctx, c, state.BytesLeft); err != nil {
+			return err
+		}
 		if bar.Set(int64(all - min(all, state.BytesLeft))); !ticks.Sleep(ctx, time.Second/2) {
 			return ctx.Err()
 		}
 	}
+}
+
+// roomWatch notices that a restore stands still because the disks are too small.
+type roomWatch struct {
+	left  uint64    // bytes that are only in the backup
+	since time.Time // of the last progress, or of the last look at the status
+}
+
+// check fails if the restore has made no progress for repairPatience, and the rest does not fit on the disks.
+func (w *roomWatch) check(ctx context.Context, c statusSource, left uint64) error {
+	if left != w.left {
+		w.left, w.since = left, time.Now()
+	}
+	if time.Since(w.since) < repairPatience {
+		return nil
+	}
+	w.since = time.Now()
+	status, err := c.Status(ctx)
+	if err != nil || status.Copies > 0 || status.RoomBytes >= left {
+		return err
+	}
+	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have room for %s: "+
+		"keep the backup, add disks, and repeat this command",
+		humanize.IBytes(left), humanize.IBytes(status.RoomBytes))
 }
 
 // awaitChecks returns when om knows which blocks are missing. After a start or an election it has to find out again.
