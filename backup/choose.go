@@ -27,7 +27,7 @@ type AmbiguousError struct {
 func (e *AmbiguousError) Error() string { return e.Reason }
 
 // ErrNoSuchPoint says that no point fits a Wish.
-var ErrNoSuchPoint = errors.New("the backup has no such point")
+var ErrNoSuchPoint = errors.New("the backup has no such restore point")
 
 // Choose returns the restore point that matches a wish, and warnings about the choice. If that point is
 // damaged, Choose falls back to an earlier one, unless the wish names the point.
@@ -69,7 +69,7 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 		}
 	}
 	for _, d := range damage {
-		warnings = append(warnings, fmt.Errorf("newer points are skipped, because %w", d))
+		warnings = append(warnings, fmt.Errorf("newer restore points are skipped, because %w", d))
 	}
 	return point, warnings, nil
 }
@@ -78,7 +78,8 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 // older lineages, unless they added points after it began.
 func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, warnings []error, _ error) {
 	if slices.ContainsFunc(points, Point.InFuture) {
-		warnings = append(warnings, errors.New("some points have a date in the future, so a clock is or was wrong"))
+		warnings = append(warnings, errors.New(
+			"some restore points have a date in the future, so a clock is or was wrong"))
 	}
 	var youngest, candidates []Point
 	for _, lineage := range slices.Backward(lineages(points)) {
@@ -101,12 +102,12 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 	case len(candidates) == 1:
 		return candidates[0], warnings, nil
 	case sameLineage(candidates[0], candidates[1]) || order.supersedes(candidates[0], candidates[1]):
-		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several points fit that time", candidates}
+		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several restore points fit that time", candidates}
 	case len(candidates) == 2 && !limit.IsZero() && candidates[1].Time.After(candidates[0].Time) &&
 		wroteAlone(youngest, points):
 		// The original store wrote nothing while the restored store was writing, so the time identifies one lineage.
-		return candidates[1], append(warnings, fmt.Errorf("this point is of the original store. A restored copy had "+
-			"written to the backup before, up to point %s", candidates[0].ShortName())), nil
+		return candidates[1], append(warnings, fmt.Errorf("this restore point is of the original store. "+
+			"A restored copy had written to the backup before, up to restore point %s", candidates[0].ShortName())), nil
 	}
 	return Point{}, nil, &AmbiguousError{"a store and its restored copy have both continued this backup", candidates}
 }

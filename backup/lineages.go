@@ -182,8 +182,9 @@ func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.Re
 	}
 	for _, p := range last {
 		if !slices.Contains(restored.LastPoints, p.Name()) {
-			return nil, fmt.Errorf("it seems that the original has added points since the restore, because %s ends "+
-				"with another point, of %s: stop the original, and restore from there to get its changes",
+			return nil, fmt.Errorf("it seems that the original has added restore points since the restore, because "+
+				"%s ends with another restore point, of %s: "+
+				"stop the original, and restore from there to get its changes",
 				at, p.Time.Format(time.RFC3339))
 		}
 	}
@@ -203,7 +204,8 @@ func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point, sil
 		switch left := 2*time.Duration(file.IntervalNs) - silent; {
 		case file.Stopped:
 		case file.IntervalNs == 0 && i == len(last)-1:
-			return errors.New(`the last point was made by "ozone backup run", so the backup cannot show whether ` +
+			return errors.New(`the last restore point was made by "ozone backup run", ` +
+				`so the backup cannot show whether ` +
 				"the original still writes")
 		case left > 0:
 			return fmt.Errorf("the backup does not show that the original has stopped, so it may still write: "+

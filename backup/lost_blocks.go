@@ -22,7 +22,7 @@ const (
 )
 
 // ErrIncomplete is wrapped by the error of a round whose point lacks blocks that the store cannot read.
-var ErrIncomplete = errors.New("the newest point has everything except")
+var ErrIncomplete = errors.New("the newest restore point has everything except")
 
 // allInUse reports whether om confirms that every piece still belongs to an object. A piece that does not
 // was deleted rather than lost, and the next round will not need it.

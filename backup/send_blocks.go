@@ -128,8 +128,9 @@ func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombac
 	if r.acceptLost && s.unreadable <= maxLost && w.allInUse(ctx, s.lost) {
 		return s.lost, nil
 	}
-	return nil, fmt.Errorf(`no point was made, because %d %w, such as %v. If they were only deleted meanwhile, the `+
-		`next round succeeds; otherwise see "ozone admin status"`, s.unreadable, ErrUnreadable, s.readError)
+	return nil, fmt.Errorf(`no restore point was made, because %d %w, such as %v. `+
+		`If they were only deleted meanwhile, the next round succeeds; otherwise see "ozone admin status"`,
+		s.unreadable, ErrUnreadable, s.readError)
 }
 
 // ErrUnreadable is wrapped by the error of a round that could not read some blocks, but has sent the rest.

@@ -182,13 +182,14 @@ func (s *Service) check(ctx context.Context, w *Writer) error {
 	if len(c.Damage) == 0 {
 		s.note(func() { s.verified, s.oldest = w.verified, cmp.Or(c.Oldest, s.oldest) })
 		if c.Shared {
-			return errors.New("a clone of this store adds points to the same backup, and a restore may return its " +
-				"state: stop it, or give it a place of its own")
+			return errors.New("a clone of this store adds restore points to the same backup, " +
+				"and a restore may return its state: stop it, or give it a place of its own")
 		}
 		return nil
 	}
 	s.noteDamage()
-	return fmt.Errorf(`%w; new points do without such files (%d), and "ozone backup verify" says which older ones `+
+	return fmt.Errorf(`%w; new restore points do without such files (%d), `+
+		`and "ozone backup verify" says which older ones `+
 		"are incomplete", c.Damage[0], len(c.Damage))
 }
 
@@ -235,7 +236,7 @@ func (s *Service) report() client.JobReport {
 		}
 	}
 	if !s.oldest.IsZero() {
-		text = append(text, "points back to "+s.oldest.UTC().Format(time.DateOnly))
+		text = append(text, "restore points back to "+s.oldest.UTC().Format(time.DateOnly))
 	}
 	if !s.verified.IsZero() {
 		text = append(text, "checked "+humanize.Time(s.verified))

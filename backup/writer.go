@@ -250,8 +250,9 @@ func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
 			return nil, ctx.Err()
 		}
 	}
-	return nil, errors.New("no point was made, because this store was restored, and not all of its disks and " +
-		"datanodes have said yet which blocks they have: start those that are down, or try again in a few minutes")
+	return nil, errors.New("no restore point was made, because this store was restored, " +
+		"and not all of its disks and datanodes have said yet which blocks they have: " +
+		"start those that are down, or try again in a few minutes")
 }
 
 // round holds the state that the steps of a round share.
@@ -364,7 +365,7 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCloser, err error) {
 	oms, acknowledged, led := ombackup.Sources(ctx, w.store.OMs)
 	if !led {
-		return h, nil, errors.New("no om leads")
+		return h, nil, errors.New("no metadata server leads")
 	}
 	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged}
 	age, changed := time.Since(w.chainBegan()), acknowledged != w.header.Index

@@ -89,7 +89,8 @@ func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
 	configured := c.Dial(OMAddressKey)
 	_, port, err := net.SplitHostPort(configured)
 	if err != nil {
-		return nil, ozerr.New(ozerr.InvalidArgument, "no om is configured: set %s or use --om host:port", OMAddressKey)
+		return nil, ozerr.New(ozerr.InvalidArgument,
+			"no metadata server is configured: set %s or use --om host:port", OMAddressKey)
 	}
 	switch {
 	case s.om != "":
@@ -131,7 +132,8 @@ func probe(ctx context.Context, oms []string) (string, error) {
 	return "", &ozerr.Error{
 		Code: ozerr.Unavailable,
 		Message: fmt.Sprintf(
-			"no om answers at %s; is it running? (\"ozone local run\" starts one, --om host:port names another)",
+			"no metadata server answers at %s; "+
+				"is it running? (\"ozone local run\" starts one, --om host:port names another)",
 			strings.Join(oms, ", ")),
 		Err: errors.Join(failed...),
 	}

@@ -87,7 +87,7 @@ func badURI(uri, why string) error {
 func ParseRoot(s string) (URI, error) {
 	a, err := parseURI(s)
 	if err == nil && a.Volume != "" {
-		err = badURI(s, "only an om may be named here, as in o3://host:port/")
+		err = badURI(s, "only a metadata server may be named here, as in o3://host:port/")
 	}
 	return a, err
 }

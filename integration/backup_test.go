@@ -130,7 +130,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	offline.run("backup verify "+usb, "can be restored")
 	newOperator(t, "-D", backupPassword+"x").refuses("backup restore "+usb+" "+dir+"/new", "the password is wrong")
 	offline.refuses("backup restore "+usb+" "+dir+"/old{1...6}", "only into empty folders")
-	offline.refuses("backup restore "+usb+" "+dir+"/new --at 2001-01-01T00:00", "the oldest point is from")
+	offline.refuses("backup restore "+usb+" "+dir+"/new --at 2001-01-01T00:00", "the oldest restore point is from")
 	check(t, os.Rename(usb+"/packs", dir+"/packs"))
 	offline.refuses("backup restore "+usb+" "+dir+"/new{1...4}", "--incomplete")
 	offline.refuses("backup verify "+usb, "are damaged")
@@ -336,7 +336,7 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 		}
 		removeVersions(folder, true)
 	}
-	admin.run("backup verify "+place, "2 points can be restored")
+	admin.run("backup verify "+place, "2 restore points can be restored")
 
 	const future = "-9999-20991231T000000.000000Z"
 	for _, number := range []string{"/000000", "/000001", "/000002"} {
@@ -346,9 +346,9 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 		t.Errorf("with junk, the points are\n%s\nand not\n%s", got, points)
 	}
 	// Only the first has the number of a true point. The others could be damaged ones.
-	admin.refuses("backup verify "+place, "2 of 4 points are damaged")
+	admin.refuses("backup verify "+place, "2 of 4 restore points are damaged")
 	put(strings.Replace(point, "/000000-", "/000001-", 1)) // as if the newest point were damaged
-	admin.refuses("backup verify "+place, "3 of 5 points are damaged")
+	admin.refuses("backup verify "+place, "3 of 5 restore points are damaged")
 
 	put(path.Dir(point)) // The backup goes on, and says what is wrong.
 	admin.refuses("backup run --without-keys "+place, "has the name of a folder")
@@ -380,7 +380,7 @@ func TestNamesOfFoldersAreHarmlessElsewhere(t *testing.T) {
 		put("all/store/key")
 		put("all/store/key.copy")
 	}
-	admin.run("backup verify "+place, "1 point can be restored")
+	admin.run("backup verify "+place, "1 restore point can be restored")
 	admin.run("backup restore " + place + " " + dir + "/new")
 }
 
@@ -422,12 +422,12 @@ func TestRehearsal(t *testing.T) {
 	original.run("backup run --new " + usb)
 	first := strings.Fields(original.run("backup list " + usb))[3]
 	original.run("backup run " + usb)
-	original.refuses("backup restore "+usb+" "+dir+"/new --point 1-none", "no such point")
+	original.refuses("backup restore "+usb+" "+dir+"/new --point 1-none", "no such restore point")
 	original.run("backup restore " + usb + " " + dir + "/new --point " + first)
 	restored := newOperator(t, "--om", startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.to="+usb).om)
 	restored.refuses("backup resume", "cannot show whether the original still writes")
 	original.run("backup run " + usb)
-	restored.refuses("backup resume", "has added points since the restore")
+	restored.refuses("backup resume", "has added restore points since the restore")
 	restored.run("backup resume --force")
 }
 
@@ -441,7 +441,7 @@ func TestResumeLooksAtBothPlaces(t *testing.T) {
 	check(t, os.CopyFS(copied, os.DirFS(live)))
 	original.run("backup run " + live)
 	original.run("backup restore " + copied + " " + dir + "/new")
-	for to, objection := range map[string]string{live: "has added points", dir + "/empty": "cannot show whether"} {
+	for to, objection := range map[string]string{live: "has added restore points", dir + "/empty": "cannot show whether"} {
 		store := startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+copied, "-D", "mini.backup.to="+to)
 		newOperator(t, "--om", store.om).refuses("backup resume", objection)
 		check(t, store.interrupt())
@@ -459,7 +459,7 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 	p.add(store.endpoint, 100<<10, 300<<10, 5)
 	admin.run("backup run --new " + dir + "/usb")
 	command := "-D " + backupPassword + " backup restore " + dir + "/usb --endpoint " + store.endpoint + " --bucket "
-	admin.refuses(command+"unknown", "in the point of")
+	admin.refuses(command+"unknown", "in the restore point of")
 	restore := func() ([]byte, error) {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "ozone"), strings.Fields(command+"photos")...)
 		cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+p.secret)

@@ -72,7 +72,7 @@ func TestLostAndDamagedOM(t *testing.T) {
 	if err := c.OMs[0].WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "it ended") {
 		t.Errorf("an om with damage, alone: %v", err)
 	}
-	if tail := c.OMs[0].Tail(2 << 10); !strings.Contains(tail, "no leader of the other oms was found") {
+	if tail := c.OMs[0].Tail(2 << 10); !strings.Contains(tail, "no leader of the other metadata servers was found") {
 		t.Errorf("it says:\n%s", tail)
 	}
 	if _, err := os.Stat(filepath.Join(own, "log")); err != nil {

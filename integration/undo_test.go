@@ -174,7 +174,7 @@ func TestHistory(t *testing.T) {
 	m.says("sh snapshot diff /s3v/photos monday", "M\t./a\n-\t./b\n")
 
 	await(t, "the fork to be complete", func() bool { return !strings.Contains(m.says("sh bucket info /s3v/trial"), "copying") })
-	m.says("sh bucket purge-history /s3v/photos --prefix b --snapshots -y", "Erased 1 past version")
+	m.says("sh bucket purge-history /s3v/photos --prefix b --snapshots -y", "Erased 1 soft-deleted object")
 	if !gone("/photos/.snapshot/monday/b") {
 		t.Error("a purged object can be read")
 	}

@@ -250,7 +250,7 @@ func TestStatusNamesWrongClocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range status.Problems {
-		if p.Title == "1 datanode with a wrong clock" && len(p.Items) == 1 && strings.HasPrefix(p.Items[0], "dn3 (dn3) is ") && strings.HasSuffix(p.Items[0], " ahead of om") {
+		if p.Title == "1 datanode with a wrong clock" && len(p.Items) == 1 && strings.HasPrefix(p.Items[0], "dn3 (dn3) is ") && strings.HasSuffix(p.Items[0], " ahead of the metadata server") {
 			return
 		}
 	}

@@ -39,7 +39,7 @@ func TestOMsCompareTheirRows(t *testing.T) {
 		if _, err := g.ask(again); !errors.Is(err, ozerr.VolumeAlreadyExists) && err != nil { // nil if om3 leads
 			t.Fatal(err)
 		}
-		g.until("the status reports the difference", func() bool { return reports("The oms have different metadata") })
+		g.until("the status reports the difference", func() bool { return reports("The metadata servers have different metadata") })
 		time.Sleep(20 * time.Second) // of the simulated clock
 		if len(g.servers["om1"].Failed())+len(g.servers["om3"].Failed()) > 0 {
 			t.Fatal("an om ends although no majority contradicts it")
@@ -57,7 +57,7 @@ func TestOMsCompareTheirRows(t *testing.T) {
 		})
 		time.Sleep(20 * time.Second)
 		for id, s := range g.servers {
-			if len(s.Failed()) > 0 || reports("The oms have different metadata") {
+			if len(s.Failed()) > 0 || reports("The metadata servers have different metadata") {
 				t.Errorf("%s still differs", id)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 // lacks reports whether the om knows of acknowledged changes that it does not have.
 func (s *Server) lacks() bool {
 	err := s.member.Incomplete()
-	return err != nil && strings.Contains(err.Error(), "the log of this om ends at")
+	return err != nil && strings.Contains(err.Error(), "the log of this metadata server ends at")
 }
 
 // TestOMFromAnOlderCopy: om2 lacks the last changes, om3 is down, and om1 is started with an older

@@ -31,7 +31,7 @@ func TestForgottenMember(t *testing.T) {
 		g := newGroup(t)
 		g.form()
 		g.stop("om3")
-		if !g.hasProblem("1 om down", "om3") {
+		if !g.hasProblem("1 metadata server down", "om3") {
 			t.Error("the status does not say that om3 is down")
 		}
 		for _, id := range []string{"om1", "om2"} { // one after the other would be the same, but slower
@@ -41,18 +41,18 @@ func TestForgottenMember(t *testing.T) {
 			g.configs[id] = cfg
 		}
 		g.start("om1", "om2")
-		if !g.hasProblem("1 om not in the settings", "om3 does not answer: ozone admin om decommission -nodeid om3") {
+		if !g.hasProblem("1 metadata server not in the settings", "om3 does not answer: ozone admin om decommission -nodeid om3") {
 			t.Error("the status does not say that om3 still counts")
 		}
 		if _, err := g.ask(&ompb.Request{Op: &ompb.Request_ChangeGroup{ChangeGroup: &ompb.ChangeGroup{Action: ompb.ChangeGroup_REMOVE, Id: "om3"}}}); err != nil {
 			t.Errorf("om3 cannot be removed: %v", err)
 		}
-		if g.hasProblem("1 om not in the settings", "") {
+		if g.hasProblem("1 metadata server not in the settings", "") {
 			t.Error("om3 is still a member")
 		}
 
 		g.stop("om2")
-		const why = "2 of 2 oms must run, but om2 does not answer"
+		const why = "2 of 2 metadata servers must run, but om2 does not answer"
 		om1 := g.servers["om1"]
 		g.until("the reason for the outage", func() bool { return om1.member.Outage() != nil })
 		if err := om1.Ready(); err == nil || !strings.Contains(err.Error(), why) {
@@ -91,7 +91,7 @@ func TestSurvivorAlone(t *testing.T) {
 		g.configure("om1", func(c *Config) { c.AdoptAutomatically = true })
 		g.start("om1")
 		g.until("the datanode follows om1", g.servers["om1"].followed.Load)
-		if !g.hasProblem("2 oms down", "om2 has not joined the others\nom3 has not joined the others") {
+		if !g.hasProblem("2 metadata servers down", "om2 has not joined the others\nom3 has not joined the others") {
 			t.Error("the status does not name the missing oms")
 		}
 		g.until("the clock is good", func() bool { return g.servers["om1"].member.Clocks.Good() })
@@ -123,7 +123,7 @@ func TestEmptyVoter(t *testing.T) {
 		g.start(empty)
 		g.until("om1 says what is wrong", func() bool {
 			err := g.servers["om1"].member.Outage()
-			return err != nil && strings.Contains(err.Error(), "2 of 2 oms must have their metadata, but the directory of "+empty+" is empty")
+			return err != nil && strings.Contains(err.Error(), "2 of 2 metadata servers must have their metadata, but the directory of "+empty+" is empty")
 		})
 	})
 }
@@ -148,7 +148,7 @@ func TestWrongSettingsOfOneOM(t *testing.T) {
 			err := g.servers["om3"].Ready()
 			return err != nil && strings.Contains(err.Error(), "the peer is in secure mode and needs the admin key")
 		})
-		if s, err := Open(alone, zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "belongs to several oms") {
+		if s, err := Open(alone, zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "belongs to several metadata servers") {
 			t.Errorf("opened %v: %v", s, err)
 		}
 	})

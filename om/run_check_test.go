@@ -49,7 +49,7 @@ func TestCheckComparesTheOMs(t *testing.T) {
 		g.lead("om1")
 		_, _ = g.ask(&ompb.Request{User: "u", Op: &ompb.Request_CreateVolume{ // only om3 carries it out
 			CreateVolume: &ompb.CreateVolume{Volume: "twice"}}})
-		g.until("the rows differ", func() bool { return g.hasProblem("The oms have different metadata", "om3") })
+		g.until("the rows differ", func() bool { return g.hasProblem("The metadata servers have different metadata", "om3") })
 		g.wantFindings(false, "ERROR "+check.KindOMs+" the rows of om3 differ", "WARNING unchecked om2 does not answer")
 	})
 }

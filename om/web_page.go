@@ -141,7 +141,7 @@ func (s *Server) statusForPage(ctx context.Context) *ompb.ClusterStatus {
 			Kind:     "status-unknown",
 			Severity: ompb.Problem_ERROR, Title: "The cluster has no leader",
 			Meaning: "Nothing can be read or written: " + cmp.Or(s.member.Outage(), err).Error() + ".",
-			Action:  "Start the other oms. More than half of them must run.",
+			Action:  "Start the other metadata servers. More than half of them must run.",
 		}}}
 	}
 	return status

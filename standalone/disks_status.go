@@ -121,9 +121,11 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 			slices.Concat(items[client.DiskOK], going), " "))
 	add(down != nil, "metadata-unavailable", ompb.Problem_ERROR, "The metadata is not available",
 		fmt.Sprintf("Requests fail for now: %v.", down),
-		"Wait: om is restarted, on another disk if necessary. The log of the server has the details.")
+		"Wait: the metadata server is restarted, on another disk if necessary. "+
+			"The log of the server has the details.")
 	add(now.Damaged, "journal-damaged", ompb.Problem_ERROR, "The copies of the metadata are incomplete",
-		"A file of the journal is deleted or damaged on all disks. It is being written again from om's tables.",
+		"A file of the journal is deleted or damaged on all disks. "+
+			"It is being written again from the metadata database.",
 		"Do not stop the server: it may not start again. If this lasts, the log of the server says why.")
 	add(len(lost) > now.Bearable, "too-many-disks-lost", ompb.Problem_ERROR,
 		english.Plural(len(lost), "disk", "")+" lost",
@@ -159,7 +161,8 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"A disk with a copy was lost or slow, so another disk gets one.",
 		"Nothing. If it lasts, the log of the server says why.")
 	add(s.om.displaced(), "tables-displaced", ompb.Problem_WARNING, "The tables are not in the folder for metadata",
-		"That folder could not be used, so om keeps its tables on a disk for data, which may be slower.",
+		"That folder could not be used, so the metadata server keeps its database on a disk for data, "+
+			"which may be slower.",
 		"Check its disk, then restart the server.", s.c.opts.TablesDir)
 	return all
 }

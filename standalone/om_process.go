@@ -214,7 +214,8 @@ func (p *omProcess) switchTo(address, pages string, place tablesPlace) {
 	clear(p.conns)
 }
 
-var errStarting = errors.New("om is starting, and may have to build its tables from the journal first")
+var errStarting = errors.New(
+	"the metadata server is starting, and may have to build its database from the journal first")
 
 func (p *omProcess) dial(ctx context.Context, _ string) (net.Conn, error) {
 	p.mu.Lock()
@@ -256,7 +257,8 @@ func (p *omProcess) trouble() error {
 	case p.address == "":
 		return errStarting
 	case quiet > silence:
-		return fmt.Errorf("om, whose tables are in %s, has not answered for %s", p.place.dir, quiet.Round(time.Second))
+		return fmt.Errorf("the metadata server, whose database is in %s, "+
+			"has not answered for %s", p.place.dir, quiet.Round(time.Second))
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		return Result{}, err
 	}
 	var present []*backuppb.Pack
-	why := "the store could not read them when the point was made"
+	why := "the store could not read them when the restore point was made"
 	for _, p := range point.Packs() {
 		if files.Has(p.Name, p.Size) {
 			present = append(present, p)
@@ -73,8 +73,8 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		case tx.Err() != nil:
 			return tx.Err()
 		case e.Lacking > 0 && !o.Incomplete:
-			return fmt.Errorf("this point lacks %d blocks: %s. Choose another point with --at, or restore the rest "+
-				"with --incomplete", e.Lacking, why)
+			return fmt.Errorf("this restore point lacks %d blocks: %s. "+
+				"Choose another restore point with --at, or restore the rest with --incomplete", e.Lacking, why)
 		}
 		return nil
 	})

@@ -48,15 +48,15 @@ func everyOM(s *cli.Session) (*omclient.Client, error) {
 
 func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir string) error {
 	if _, err := ombackup.List(dir); errors.Is(err, dataformat.ErrOlder) { // a restore could not use the folder
-		return ozerr.Wrap(ozerr.InvalidArgument, err, "back up om's metadata")
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "back up the metadata")
 	}
 	from, atLeast, led := ombackup.Sources(ctx, oms.OMs())
 	if len(from) == 0 {
 		return ozerr.New(ozerr.Unavailable,
-			"no om answers: is one running, and is its address configured? (--om host:port names one)")
+			"no metadata server answers: is one running, and is its address configured? (--om host:port names one)")
 	}
 	if !led {
-		fmt.Fprintln(s.Err, "Warning: no om leads at the moment. The backup may lack the newest changes.")
+		fmt.Fprintln(s.Err, "Warning: no metadata server leads at the moment. The backup may lack the newest changes.")
 	}
 	var last error
 	for _, om := range from {
@@ -66,7 +66,7 @@ func backupOM(ctx context.Context, s *cli.Session, oms *omclient.Client, dir str
 		}
 		last = err
 	}
-	return ozerr.Wrap(ozerr.CodeOf(last), last, "back up om's metadata")
+	return ozerr.Wrap(ozerr.CodeOf(last), last, "back up the metadata")
 }
 
 func describeBackup(s *cli.Session, path string, h ombackup.Header) error {

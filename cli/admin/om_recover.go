@@ -40,8 +40,8 @@ follow it. The other metadata servers join it when they are started with empty d
 
 // nextSteps follow a recovery or a restore.
 const nextSteps = `Next:
-  1. Start this om, and run "ozone admin om adopt". A store in one process does that by itself.
-  2. Start the other oms with empty directories; in secure mode, with secret.key and admin.key in them.`
+  1. Start this metadata server, and run "ozone admin om adopt". A store in one process does that by itself.
+  2. Start the other metadata servers with empty directories; in secure mode, with secret.key and admin.key in them.`
 
 // errNotConfirmed is the error of a command that was not confirmed.
 var errNotConfirmed = ozerr.New(ozerr.Canceled, "not confirmed, nothing was changed")
@@ -54,7 +54,7 @@ func recoverOM(ctx context.Context, s *cli.Session, dir string, yes bool) error 
 	}
 	if at.Removed {
 		return ozerr.New(ozerr.InvalidRequest,
-			"%s was removed from the group, so its metadata in %s is old: recover one of the other oms, "+
+			"%s was removed from the group, so its metadata in %s is old: recover one of the other metadata servers, "+
 				"or restore the newest backup (ozone admin om restore)", at.ID, dir)
 	}
 	if err := refuseWithLeader(ctx, s, at.Cluster); err != nil {
@@ -62,9 +62,9 @@ func recoverOM(ctx context.Context, s *cli.Session, dir string, yes bool) error 
 	}
 	fmt.Fprintf(s.Out, `%s in %s has the metadata up to entry %d of term %d, written on %s.
 
-This makes it the only member of its group. Do it only if the majority of the oms is lost for
-good: if they can be started again, start them instead. Changes that this om had not received
-are lost, although they were acknowledged. Never start the other oms with their old directories.
+This makes it the only member of its group. Do it only if the quorum is lost for good: if the other
+metadata servers can be started again, start them instead. Changes that this server had not received
+are lost, although they were acknowledged. Never start the other servers with their old directories.
 `, at.ID, dir, at.Index, at.Term, at.Time.Local().Format(time.DateTime))
 	if !yes && !cli.AskYes(s) {
 		return errNotConfirmed
@@ -89,8 +89,8 @@ func refuseWithLeader(ctx context.Context, s *cli.Session, cluster string) error
 	}
 	_, _, led := ombackup.Sources(ctx, oms.OMs())
 	if led && len(oms.OMs()) > 1 {
-		err = ozerr.New(ozerr.InvalidRequest, "the oms have a leader, so nothing is lost: "+
-			"start this om, with an empty directory if it cannot use this one")
+		err = ozerr.New(ozerr.InvalidRequest, "the metadata servers have a leader, so nothing is lost: "+
+			"start this metadata server, with an empty directory if it cannot use this one")
 	}
 	return errors.Join(err, oms.Close())
 }

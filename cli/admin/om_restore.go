@@ -44,7 +44,8 @@ They keep all their blocks, also those that the backup does not know.
 			}
 			if len(oms) > 1 && !slices.ContainsFunc(oms, func(om conf.OM) bool { return om.ID == id }) {
 				return ozerr.New(ozerr.InvalidArgument,
-					"no om with the id %s is configured: set --id to ozone.om.node.id of the om", id)
+					"no metadata server with the id %s is configured: "+
+						"set --id to ozone.om.node.id of the metadata server", id)
 			}
 			return restoreOM(cmd.Context(), s, args[0], to, id)
 		},
@@ -77,7 +78,8 @@ func restoreOM(ctx context.Context, s *cli.Session, from, to, id string) error {
 		h.Time.Local().Format(time.DateTime))
 	if h.Secure {
 		fmt.Fprintf(s.Out,
-			"If the keys were in the metadata directory, put secret.key and admin.key into %s before you start om.\n",
+			"If the keys were in the metadata directory, "+
+				"put secret.key and admin.key into %s before you start the metadata server.\n",
 			to)
 	}
 	fmt.Fprintln(s.Out, nextSteps+"\n  3. \"ozone admin container report\" lists what is missing.")

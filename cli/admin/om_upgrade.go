@@ -66,7 +66,7 @@ func awaitUpgrade[S ombackup.Source](ctx context.Context, oms []S) error {
 			return nil
 		}
 		if !ticks.Sleep(ctx, upgradeCheck) {
-			return ozerr.Ended(ctx, "waiting for the upgrade of the oms")
+			return ozerr.Ended(ctx, "waiting for the upgrade of the metadata servers")
 		}
 	}
 }
@@ -81,7 +81,7 @@ func runOMStatus(ctx context.Context, s *cli.Session, c cli.Nodes) error {
 	}
 	hint := ""
 	if group.FeatureLevel < group.SupportedLevel {
-		hint = fmt.Sprintf(" (%d is available: once all oms are upgraded, run `ozone admin om finalize`)",
+		hint = fmt.Sprintf(" (%d is available: once all metadata servers are upgraded, run `ozone admin om finalize`)",
 			group.SupportedLevel)
 	}
 	return s.Printf("Feature level: %d%s\n", group.FeatureLevel, hint)

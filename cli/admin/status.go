@@ -84,7 +84,7 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
 	}
 	if len(s.Disks) == 0 {
-		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "om", ""),
+		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "metadata server", ""),
 			english.Plural(s.Datanodes, "datanode", ""))
 	}
 	fmt.Fprintf(&b, "Check      %s\n", describeChecks(s))

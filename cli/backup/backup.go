@@ -60,12 +60,12 @@ func open(ctx context.Context, s *cli.Session, address string,
 		return nil, nil, failed(err)
 	}
 	if at.AtMinIO() {
-		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide points. "+
+		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide restore points. "+
 			"Check that the newest one has the date that you expect.")
 	}
 	points, err := backup.Points(ctx, at)
 	if err == nil && len(points) == 0 {
-		err = fmt.Errorf("the backup in %s has no complete point yet", at)
+		err = fmt.Errorf("the backup in %s has no complete restore point yet", at)
 	}
 	return at, points, failed(err)
 }
@@ -105,7 +105,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
 				fmt.Fprintf(s.Err, "Warning: %v, and is left out.\n", why)
 			}
 			if err == nil && len(points) == 0 {
-				err = fmt.Errorf("the backup in %s has no point that can be read", at)
+				err = fmt.Errorf("the backup in %s has no restore point that can be read", at)
 			}
 			for first, i := 0, 0; i < len(points) && err == nil; i++ {
 				p := points[i]
@@ -115,7 +115,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
 				}
 				line := timeOf(p) + "  " + p.ShortName()
 				if i > first {
-					line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier point", ""),
+					line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier restore point", ""),
 						timeOf(points[first])[11:19])
 				}
 				line += remarksOn(p, points[0])
@@ -170,10 +170,12 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 				return failed(err)
 			}
 			for _, junk := range v.Junk {
-				fmt.Fprintf(s.Err, "Warning: %v, but was never a point of this backup. Who else writes there?\n", junk)
+				fmt.Fprintf(s.Err,
+					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
 			}
 			if len(v.Broken) == 0 {
-				return s.Printf("%s can be restored; %s were read.\n", english.Plural(len(v.Intact), "point", ""),
+				return s.Printf("%s can be restored; %s were read.\n",
+					english.Plural(len(v.Intact), "restore point", ""),
 					humanize.IBytes(v.Bytes))
 			}
 			for _, damage := range v.Damage {
@@ -192,10 +194,10 @@ func brokenPoints(v backup.Verdict) error {
 	}
 	advice := "Keep the damaged files, because a restore still reads their intact parts. Only if the original store " +
 		`still runs and has all its objects, move them aside and restart it, or repeat "ozone backup run": new ` +
-		"points are then complete"
+		"restore points are then complete"
 	if len(v.Damage) == 0 {
 		advice = `They lack objects that the store could not read: see "ozone admin container report"`
 	}
-	return ozerr.New(ozerr.ChecksumMismatch, "%d of %d points are damaged; the newest intact one: %s. %s",
+	return ozerr.New(ozerr.ChecksumMismatch, "%d of %d restore points are damaged; the newest intact one: %s. %s",
 		len(v.Broken), len(v.Broken)+len(v.Intact), newest, advice)
 }

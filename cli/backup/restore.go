@@ -138,7 +138,8 @@ func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *
 	case len(points) == 0 || place.UnlessHidden(err) != nil:
 		return nil, nil, err
 	case err != nil && !r.Incomplete:
-		return nil, nil, failed(fmt.Errorf("%w. --incomplete uses the points that are left", errors.Unwrap(err)))
+		return nil, nil, failed(fmt.Errorf(
+			"%w. --incomplete uses the restore points that are left", errors.Unwrap(err)))
 	case err != nil:
 		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
 	}
@@ -165,7 +166,7 @@ func (r *restoring) withAdvice(err error) error {
 	case r.wish.Name != "":
 		return ozerr.New(ozerr.InvalidArgument, `%v: "ozone backup list --all" shows the names`, err)
 	}
-	return ozerr.New(ozerr.InvalidArgument, "the oldest point is from %s", timeOf(r.Points[0]))
+	return ozerr.New(ozerr.InvalidArgument, "the oldest restore point is from %s", timeOf(r.Points[0]))
 }
 
 // restore writes the keys and then the metadata, so that a store never starts without its keys.
@@ -292,7 +293,8 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	b.WriteString(r.describe(point, result))
 	base, address := point.Files[0], at.String()
 	if base.EncryptionKeys == nil {
-		b.WriteString("This point has no keys for server-side encryption. If the store had any, name them again.\n")
+		b.WriteString(
+			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")
 	}
 	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
 		address = scheme + "://KEY:SECRET@" + rest
@@ -305,13 +307,14 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")
 	switch {
 	case r.folders == nil:
-		fmt.Fprintf(&b, "Start this om, then empty datanodes and other oms, and gateways with\n\n"+
-			"  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, address)
+		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+
+			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, address)
 		if base.EncryptionKeys != nil {
 			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
 		}
 		if base.Secure {
-			fmt.Fprintf(&b, "\nThe om creates a new admin.key for all servers. Other oms also need its secret.key.\n")
+			fmt.Fprintf(&b, "\nThe metadata server creates a new admin.key for all servers. "+
+				"Other metadata servers also need its secret.key.\n")
 		}
 	case base.Secure || len(r.folders) > 1:
 		b.WriteString("Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n")

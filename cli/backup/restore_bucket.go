@@ -48,7 +48,7 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 	}
 	defer func() { err = cmp.Or(err, trial.Close()) }()
 	if _, err := trial.Client().GetBucket(ctx, client.S3Bucket(r.bucket), ""); err != nil {
-		return fmt.Errorf("%w in the point of %s", err, timeOf(point.Point))
+		return fmt.Errorf("%w in the restore point of %s", err, timeOf(point.Point))
 	}
 	from.URL = trial.Endpoint()
 	copied, err := r.importBucket(ctx, from)
@@ -109,8 +109,8 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint) (c
 	case err != nil && !errors.Is(err, s3import.Incomplete):
 		return 0, err
 	case differences > 0:
-		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the point as listed above. To start "+
-			"again, delete the bucket and repeat the command")
+		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+
+			"To start again, delete the bucket and repeat the command")
 	}
 	return progress.Copied.Load(), nil
 }

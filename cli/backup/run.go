@@ -135,7 +135,7 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Plac
 			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", at, name)
 		}
 		for _, damage := range c.Damage {
-			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older points may be incomplete.\n", damage)
+			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older restore points may be incomplete.\n", damage)
 			err = cmp.Or(err, damage)
 		}
 		switch {

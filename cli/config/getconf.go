@@ -67,7 +67,7 @@ func printOMs(c *conf.Config, out io.Writer) error {
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
-			return ozerr.Wrap(ozerr.InvalidArgument, err, "the address of an om")
+			return ozerr.Wrap(ozerr.InvalidArgument, err, "the address of a metadata server")
 		}
 		hosts = append(hosts, host)
 	}

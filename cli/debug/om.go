@@ -65,7 +65,7 @@ func runOM(path string, t omTable, s *cli.Session) error {
 	db, err := table.Open(dir, table.Options{ReadOnly: true})
 	if err != nil {
 		return ozerr.Wrap(ozerr.InvalidArgument, err,
-			`open the metadata of a stopped om (for a running one use "ozone admin om backup")`)
+			`open the database of a stopped metadata server (for a running one use "ozone admin om backup")`)
 	}
 	return errors.Join(dump(db, t, s), db.Close())
 }

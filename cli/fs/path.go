@@ -48,7 +48,8 @@ func omOf(args []string) (host string, err error) {
 	for _, arg := range args {
 		p, _ := parse(arg) // the verb reports an invalid path
 		if host = cmp.Or(host, p.Host); p.Host != "" && p.Host != host {
-			return "", cli.Usagef("the paths name different oms, %s and %s; use one command for each", host, p.Host)
+			return "", cli.Usagef(
+				"the paths name different metadata servers, %s and %s; use one command for each", host, p.Host)
 		}
 	}
 	return host, nil

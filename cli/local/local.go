@@ -59,7 +59,8 @@ listens only on this machine, unless --host is given. With
 it is secure: requests must be signed with a secret from "ozone s3 getsecret".`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.given = cmd.Flags().Changed; o.given("om") {
-				return cli.Usagef("ozone local run does not use --om; --host and --om-port say where om listens")
+				return cli.Usagef(
+					"ozone local run does not use --om; --host and --om-port say where the metadata server listens")
 			}
 			return runLocal(cmd.Context(), s, o)
 		},

@@ -34,7 +34,8 @@ in the directory of ozone, with the flags that follow.
 				return ozerr.New(ozerr.NotSupported, "--daemon: \"ozone %s\" runs in the foreground; "+
 					"\"systemctl start ozone-%[1]s\" starts it in the background", name)
 			case name == "om" && slices.Equal(args, []string{"--init"}):
-				_, err := fmt.Fprintln(s.Out, "There is nothing to do: om creates its metadata when it first starts.")
+				_, err := fmt.Fprintln(s.Out,
+					"There is nothing to do: the metadata server creates its metadata when it first starts.")
 				return err
 			}
 			// An om always upgrades its metadata, and joins the group that is configured.

@@ -24,7 +24,7 @@ func TestRefusals(t *testing.T) {
 		"server data":                           "does not use --om",
 		"local run --ephemeral":                 "does not use --om",
 
-		"fs -cp ofs://" + om + "/vol/bkt/file ofs://other/vol/bkt/copy": "different oms",
+		"fs -cp ofs://" + om + "/vol/bkt/file ofs://other/vol/bkt/copy": "different metadata servers",
 	} {
 		if r := runNetwork(t, om, strings.Fields(command)...); r.code == 0 || !strings.Contains(r.String(), want) {
 			t.Errorf("%s: want the error %q, got %s", command, want, r)

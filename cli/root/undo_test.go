@@ -56,7 +56,7 @@ func TestUndoOfManyKeys(t *testing.T) {
 	_, back, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "undo back: ozone ")
 	ozone(back, "", "0 deleted, 1 overwritten.\nDeleted 1,100 keys")
 	ozone("sh key cat vol1/many/notes", "", "new")
-	ozone("sh bucket purge-history vol1/many/dir/ --snapshots -y", "", "Erased 2,200 past versions")
+	ozone("sh bucket purge-history vol1/many/dir/ --snapshots -y", "", "Erased 2,200 soft-deleted objects")
 	ozone("sh key cat vol1/many/.snapshot/full/notes", "", "old")
 }
 
@@ -119,7 +119,7 @@ func TestUndoAsks(t *testing.T) {
 	create()
 	ozone("sh key put s3v/photos/notes -", "encrypted", 0)
 	ozone("undo photos", "1\nyes\n", 255, "has another object there: notes", "--as photos-old")
-	ozone("undo photos --at 5m -y", "", 255, "was deleted after that moment", "ozone undo /s3v/photos")
+	ozone("undo photos --at 5m -y", "", 255, "was deleted after that point in time", "ozone undo /s3v/photos")
 	ozone("sh bucket delete -r -y s3v/photos", "", 0)
 	ozone("sh bucket undelete s3v/photos --at "+time.Now().Add(-5*time.Minute).UTC().Format(time.RFC3339), "", 0)
 	ozone("sh key cat s3v/photos/notes", "", 0, "good")

@@ -3,7 +3,7 @@ package root
 // instead lists commands of Ozone that do not exist here, with what to use instead.
 func instead() map[string]string {
 	advice := map[string]string{
-		"scm":         `om has the duties of SCM; start it with "ozone om"`,
+		"scm":         `the metadata server has the duties of SCM; start it with "ozone om"`,
 		"recon":       `the gateway has a web console at its S3 address; in a terminal use "ozone admin status"`,
 		"httpfs":      `use S3, or "ozone fs"`,
 		"tenant":      `use users, groups and policies; "ozone s3 user" creates users`,
@@ -13,7 +13,7 @@ func instead() map[string]string {
 		"classpath":   `there is no Java here; "ozone version" shows the build`,
 		"checknative": `there is no Java here; "ozone version" shows the build`,
 		"repair":      `servers repair themselves; "ozone admin status" shows what they cannot repair, and what to do`,
-		"ratis":       `"ozone admin om" manages the group of oms`,
+		"ratis":       `"ozone admin om" manages the group of metadata servers`,
 		"dtutil":      `access keys take the place of delegation tokens: "ozone s3 getsecret"`,
 		"interactive": `run commands from your shell; "ozone completion" completes them there`,
 		"auditparser": `the lines of the audit log are JSON: docs/access.md`,
@@ -40,7 +40,7 @@ func instead() map[string]string {
 		"admin safemode enter": `safe mode only lasts while datanodes are missing: ` +
 			`"ozone admin safemode status"`,
 		"admin scm deletedBlocksTxn": `deleted blocks need no attention; "ozone admin status" shows problems`,
-		"admin container create": `om creates containers when they are needed; ` +
+		"admin container create": `the metadata server creates containers when they are needed; ` +
 			`"ozone admin container list" shows them`,
 		"admin container reconcile": `replicas are compared and repaired all the time; ` +
 			`"ozone admin container report" shows the state`,
@@ -63,7 +63,7 @@ func instead() map[string]string {
 		"debug replicas chunk-info": `use "ozone debug key"`,
 		"debug ldb":                 `use "ozone debug om"`,
 		"debug datanode":            `use "ozone debug container"`,
-		"debug ratis":               `"ozone admin om status" shows the group of oms`,
+		"debug ratis":               `"ozone admin om status" shows the group of metadata servers`,
 		"debug log": `servers write their log to standard error; ` +
 			`"ozone admin container info" shows a container`,
 	}
@@ -85,7 +85,7 @@ func insteadOfFlags() map[string]string {
 		"enforcegdpr":     encrypt,
 		"stream":          "keys are always streamed to the datanodes; leave the flag out",
 		"table":           "leave the flag out, or use --json",
-		"id":              "there is only one service; leave the flag out, or name an om with --om host:port",
+		"id":              "there is only one service; leave the flag out, or give an address with --om host:port",
 		"interactive":     `run commands from your shell; "ozone completion" completes them there`,
 		"loglevel":        "--verbose prints the causes of an error",
 		"container-state": `"ozone debug key" shows the state of the containers`,

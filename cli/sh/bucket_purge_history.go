@@ -72,16 +72,17 @@ func purge(ctx context.Context, s *cli.Session, c cli.History, ref client.Bucket
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "Erased %s (%s).\n", counted(done.Objects, "past version"), humanize.IBytes(done.Bytes))
+	fmt.Fprintf(s.Out, "Erased %s (%s).\n", counted(done.Objects, "soft-deleted object"), humanize.IBytes(done.Bytes))
 	if done.Kept > 0 {
-		fmt.Fprintf(s.Out, "Snapshots keep %s; --snapshots erases them too.\n", counted(done.Kept, "past version"))
+		fmt.Fprintf(s.Out, "Snapshots keep %s; --snapshots erases them too.\n",
+			counted(done.Kept, "soft-deleted object"))
 	}
 	if done.Locked > 0 {
-		fmt.Fprintf(s.Out, "Locked snapshots keep %s.\n", counted(done.Locked, "past version"))
+		fmt.Fprintf(s.Out, "Locked snapshots keep %s.\n", counted(done.Locked, "soft-deleted object"))
 	}
 	if done.Shared > 0 {
 		fmt.Fprintf(s.Out, "The bytes of %s remain in copies, in other versions, or under earlier names. Delete and "+
-			"purge those too.\n", counted(done.Shared, "past version"))
+			"purge those too.\n", counted(done.Shared, "soft-deleted object"))
 	}
 	if len(done.Forks) > 0 {
 		fmt.Fprintf(s.Out, "Forks may have copies; delete and purge those too: %s\n", strings.Join(done.Forks, " "))

@@ -128,8 +128,8 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 	if !slices.ContainsFunc(deleted, func(b client.Bucket) bool { return !b.History.Deleted.Before(at) }) {
 		return err
 	}
-	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that moment, and its `+
-		`objects are not back: run "ozone undo %s" without --at, and choose the deletion`, bucketPath(u.bucket))
+	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that point in time, `+
+		`and its objects are not back: run "ozone undo %s" without --at, and choose the deletion`, bucketPath(u.bucket))
 }
 
 // resolveSnapshot checks the snapshot that --at names. If there is none, a duration such as 5m means "5m ago".

@@ -60,7 +60,8 @@ func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
 func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, to time.Duration) error {
 	b, err := c.GetBucket(ctx, ref, "")
 	if h := b.History; h != nil && h.Objects > 0 && to >= 0 && to < h.Window {
-		return cli.Confirm(s, fmt.Sprintf("up to %s (%s) in the history of %s", counted(h.Objects, "past version"),
+		return cli.Confirm(s, fmt.Sprintf("up to %s (%s) in the history of %s",
+			counted(h.Objects, "soft-deleted object"),
 			humanize.IBytes(h.Bytes), bucketPath(b)))
 	}
 	return err

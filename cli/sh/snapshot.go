@@ -151,7 +151,7 @@ or between one and now. A renamed key is a deleted and a created one.
 			var err error
 			for i, text := range args {
 				if moments[i], err = parseMoment(text, time.Now()); err != nil {
-					return cli.Usagef("invalid moment %q: %v", text, err)
+					return cli.Usagef("invalid point in time %q: %v", text, err)
 				}
 			}
 			list := cli.NewList(s.Out, false)

@@ -58,19 +58,19 @@ func (u *undo) nameLeftovers(o *outcome) {
 		fmt.Fprintf(u.s.Out, "Left out as lock files or temporary keys: %s. --all brings them back.\n", sample(n))
 	}
 	if n := o.newer; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Created after that moment and overwritten since, so only a later one helps: %s.\n",
+		fmt.Fprintf(u.s.Out, "Created after that point in time and overwritten since, so only a later one helps: %s.\n",
 			sample(n))
 	}
 	if n := o.shared; n.Count > 0 {
 		fmt.Fprintf(u.s.Out, "Changed by %s and by another user, so only an undo without --by goes back "+
-			"to that moment: %s.\n", u.options.By, sample(n))
+			"to that point in time: %s.\n", u.options.By, sample(n))
 	}
 	if n := o.relabelled; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Check the tags and ACLs of these keys, which have changed since that moment and "+
+		fmt.Fprintf(u.s.Out, "Check the tags and ACLs of these keys, which have changed since that point in time and "+
 			"are not undone: %s.\n", sample(n))
 	}
 	if n := o.uploads; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Unfinished uploads that began after that moment stay, and take space: %s. "+
+		fmt.Fprintf(u.s.Out, "Unfinished uploads that began after that point in time stay, and take space: %s. "+
 			"\"ozone mc rm --incomplete\" aborts them.\n", sample(n))
 	}
 	for _, name := range o.staleTargets {

@@ -133,8 +133,8 @@ func (u *undo) restore(ctx context.Context) *outcome {
 	})
 }
 
-const incompleteText = "nothing more is left: some versions of that moment may have left the undo window, or were " +
-	"purged, or dropped for lack of space"
+const incompleteText = "nothing more is left: " +
+	"some versions of that point in time may have left the undo window, or were purged, or evicted for lack of space"
 
 // report prints an outcome, also that of an undo which has ended early. It returns an error unless all is undone.
 func (u *undo) report(ctx context.Context, o *outcome) error {
@@ -186,7 +186,7 @@ func (u *undo) verdict(o *outcome) error {
 			"lack of space", strings.Join(o.staleTargets, " and "))
 	case o.lostVersions:
 		return ozerr.New(ozerr.HistoryExpired,
-			"older versions that were deleted by their id may have been dropped for lack of space")
+			"older versions that were deleted by their id may have been evicted for lack of space")
 	}
 	return nil
 }

@@ -39,9 +39,9 @@ func TestBinary(t *testing.T) {
 		{"--help", 0, "Usage: ozone <command>", ""},
 		{"sh", 2, "", "Missing required subcommand"},
 		{"sh volume create", 2, "", "missing argument <volume-uri>"},
-		{"sh volume info v --om " + dead, 255, "", "UNAVAILABLE no om answers at " + dead},
-		{"sh volume info o3://" + dead + "/v", 255, "", "UNAVAILABLE no om answers at " + dead},
-		{"sh volume info v -D ozone.om.address=" + dead, 255, "", "UNAVAILABLE no om answers at " + dead},
+		{"sh volume info v --om " + dead, 255, "", "UNAVAILABLE no metadata server answers at " + dead},
+		{"sh volume info o3://" + dead + "/v", 255, "", "UNAVAILABLE no metadata server answers at " + dead},
+		{"sh volume info v -D ozone.om.address=" + dead, 255, "", "UNAVAILABLE no metadata server answers at " + dead},
 		{"s3 getsecret -D ozone.om.address=" + dead, 0, "", "Error: 'ozone s3 getsecret'"},
 	}
 	for _, test := range tests {

@@ -27,7 +27,7 @@ func TestResumeWaitsForTheOriginal(t *testing.T) {
 		original.store("b", 100)
 		original.awaitBackup(2 * time.Minute)
 		original.close()
-		c.refused(backup.CheckOriginalStopped(c.ctx(), c.admin), "has added points")
+		c.refused(backup.CheckOriginalStopped(c.ctx(), c.admin), "has added restore points")
 
 		at, points = v.points()
 		c = v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)

@@ -208,7 +208,7 @@ func TestStatusExplainsALostMajorityAtOnce(t *testing.T) {
 		c.kill(leader, followers[0])
 		ctx, cancel := context.WithTimeout(c.ctx(), 3*time.Second)
 		defer cancel()
-		if _, err := c.admin.Status(ctx); err == nil || !strings.Contains(err.Error(), "2 of 3 oms must run") {
+		if _, err := c.admin.Status(ctx); err == nil || !strings.Contains(err.Error(), "2 of 3 metadata servers must run") {
 			c.t.Errorf("the status: %v", err)
 		}
 	})

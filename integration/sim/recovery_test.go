@@ -370,7 +370,7 @@ func TestNeedlessRecovery(t *testing.T) {
 		c.put("later")
 		c.want("early", "late", "later")
 		leader, _ := c.leader()
-		c.wantProblem(leader, "1 om of another cluster")
+		c.wantProblem(leader, "1 metadata server of another cluster")
 		c.wipe("om3")
 		c.start("om3")
 		c.await("the cluster works", time.Minute, c.healthy)

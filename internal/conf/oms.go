@@ -46,7 +46,8 @@ func (c *Config) OMs() ([]OM, error) {
 	}
 	key := "ozone.om.nodes." + service
 	if !c.isSet(key) {
-		return nil, fmt.Errorf("%s is not set: it names the oms of service %s, such as om1,om2,om3", key, service)
+		return nil, fmt.Errorf(
+			"%s is not set: it names the metadata servers of service %s, such as om1,om2,om3", key, service)
 	}
 	var oms []OM
 	for _, id := range c.Strings(key) {
@@ -56,12 +57,12 @@ func (c *Config) OMs() ([]OM, error) {
 		}
 		same := func(o OM) bool { return o.ID == om.ID || o.Address == om.Address || o.Raft == om.Raft }
 		if slices.ContainsFunc(oms, same) {
-			return nil, fmt.Errorf("%s: %s has the name or an address of another om", key, id)
+			return nil, fmt.Errorf("%s: %s has the name or an address of another metadata server", key, id)
 		}
 		oms = append(oms, om)
 	}
 	if len(oms) == 0 {
-		return nil, fmt.Errorf("%s names no om", key)
+		return nil, fmt.Errorf("%s names no metadata server", key)
 	}
 	return oms, nil
 }
@@ -114,7 +115,8 @@ func (c *Config) OwnOM() (own OM, all []OM, err error) {
 		return OM{}, nil, err
 	}
 	if service != "" && !c.IsSet("ozone.om.node.id") {
-		return OM{}, nil, errors.New("ozone.om.node.id is not set: it says which om of the service this one is")
+		return OM{}, nil, errors.New(
+			"ozone.om.node.id is not set: it says which metadata server of the service this one is")
 	}
 	id := c.String("ozone.om.node.id")
 	i := slices.IndexFunc(all, func(o OM) bool { return o.ID == id })

@@ -58,11 +58,11 @@ func TestOMsWithoutAService(t *testing.T) {
 
 func TestWrongOMs(t *testing.T) {
 	for want, more := range map[string]string{
-		"is not in ozone.om.service.ids":          "ozone.om.internal.service.id=other",
-		"internal.service.id must say":            "ozone.om.service.ids=cluster,more",
-		"ozone.om.nodes.none is not set":          "ozone.om.service.ids=none",
-		"ozone.om.address.cluster.om4 is not set": "ozone.om.nodes.cluster=om1,om4",
-		"names no om": "ozone.om.nodes.cluster=",
+		"is not in ozone.om.service.ids":           "ozone.om.internal.service.id=other",
+		"internal.service.id must say":             "ozone.om.service.ids=cluster,more",
+		"ozone.om.nodes.none is not set":           "ozone.om.service.ids=none",
+		"ozone.om.address.cluster.om4 is not set":  "ozone.om.nodes.cluster=om1,om4",
+		"names no metadata server":                 "ozone.om.nodes.cluster=",
 		"om2 has the name or an address of anothe": "ozone.om.address.cluster.om2=host1",
 	} {
 		if _, err := load(t, append(slices.Clone(threeOMs), more)...).OMs(); err == nil || !strings.Contains(err.Error(), want) {

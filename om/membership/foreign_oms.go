@@ -85,8 +85,9 @@ func (m *Member) OfOtherRecoveries(ctx context.Context) (ids []string) {
 // Superseded ends this om for good, because the datanode has been adopted by a later recovery. The om must neither
 // serve clients nor give orders to the datanodes that have missed the adoption.
 func (m *Member) Superseded(datanode string, later raftnode.Identity) error {
-	err := fmt.Errorf("the metadata in %s is no longer used, because datanode %s follows %v. Start this om with an "+
-		"empty directory. To use this metadata all the same, stop all oms and run: ozone admin om recover --dir %[1]s",
+	err := fmt.Errorf("the metadata in %s is no longer used, because datanode %s follows %v. Start this metadata "+
+		"server with an empty directory. "+
+		"To use this metadata all the same, stop all metadata servers and run: ozone admin om recover --dir %[1]s",
 		m.cfg.Dir, datanode, later)
 	m.Fail(errors.Join(err, m.node.Supersede(later.Recovery, err)))
 	return ozerr.Wrap(ozerr.NotLeader, err, "%s is ending", m.cfg.ID)
@@ -130,13 +131,14 @@ func (m *Member) outnumbered(responses map[string]peerResponse) error {
 			continue
 		}
 		slices.Sort(ids)
-		others, advice := english.WordSeries(ids, "and"), "if this om has the settings of another store, "+
-			"correct them; if the others lost their metadata and began anew, stop them and see "+
-			"docs/metadata-recovery.md; only "+
-			"if nothing here is needed any more, start this om with an empty directory to make it a member of theirs"
+		others, advice := english.WordSeries(ids, "and"), "if this metadata server has the settings of another "+
+			"store, correct them; if the others lost their metadata and began anew, stop them and see "+
+			"docs/metadata-recovery.md; only if nothing here is needed any more, "+
+			"start this metadata server with an empty directory to make it a member of theirs"
 		if identity.Recovery != 0 {
 			advice = "if this is a backup of another store, restore the right one; if they began anew because their " +
-				"metadata was lost, stop them, empty their directories and start all oms: they will join this one"
+				"metadata was lost, stop them, empty their directories and start all metadata servers: " +
+				"they will join this one"
 		}
 		return fmt.Errorf(
 			"the metadata in %s belongs to cluster %s, but %s belong to cluster %s; nothing was changed; %s",

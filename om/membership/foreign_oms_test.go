@@ -79,8 +79,8 @@ func TestOutnumbered(t *testing.T) {
 	}{
 		"one foreign, one friend":    {[]*ompb.GroupInfo{theirs, ours}, 0, ""},
 		"one foreign, one silent":    {[]*ompb.GroupInfo{theirs, nil}, 0, ""},
-		"two foreign":                {[]*ompb.GroupInfo{theirs, theirs}, 0, "start this om with an empty directory"},
-		"a new group after a backup": {[]*ompb.GroupInfo{theirs, theirs}, 1, "start all oms: they will join this one"},
+		"two foreign":                {[]*ompb.GroupInfo{theirs, theirs}, 0, "start this metadata server with an empty directory"},
+		"a new group after a backup": {[]*ompb.GroupInfo{theirs, theirs}, 1, "start all metadata servers: they will join this one"},
 		"two from before a recovery": {[]*ompb.GroupInfo{ours, ours}, 1, ""},
 		"foreign, of two clusters":   {[]*ompb.GroupInfo{theirs, {ClusterId: "CID-third"}}, 0, ""},
 	} {

@@ -130,23 +130,25 @@ func (m *Member) Incomplete() error {
 	last := m.node.LastIndex()
 	switch {
 	case !known:
-		return errors.New("waiting for the other oms or a datanode to report the last acknowledged change")
+		return errors.New("waiting for the other metadata servers or a datanode to report the last acknowledged change")
 	case last < index:
-		return fmt.Errorf("the log of this om ends at entry %d, but the cluster has acknowledged changes up to entry "+
-			"%d; start the oms that have them; if they are lost for good, see docs/metadata-recovery.md", last, index)
+		return fmt.Errorf("the log of this metadata server ends at entry %d, but the cluster has acknowledged "+
+			"changes up to entry %d; start the metadata servers that have them; "+
+			"if they are lost for good, see docs/metadata-recovery.md", last, index)
 	}
 	return nil
 }
 
 // ErrOutdated is the reason why an om ends if it leads without some acknowledged changes.
-var ErrOutdated = errors.New("the metadata of this om is older than what it has acknowledged")
+var ErrOutdated = errors.New("the metadata of this server is older than what it has acknowledged")
 
 // Outdated ends this om because it leads without changes that a datanode reports in hb, for example because the only
 // om was started with an older copy of its directory. It would use the ids of blocks again, and delete blocks that
 // only the newer metadata lists. last is the index at which its log ended when it became the leader.
 func (m *Member) Outdated(hb *dnpb.Heartbeat, last uint64) error {
-	err := fmt.Errorf("%w: the log in %s ends at entry %d, but datanode %s reports changes up to entry %d; "+
-		"start om with the newest copy of its directory, or accept the loss with: ozone admin om recover --dir %s",
+	err := fmt.Errorf("%w: the log in %s ends at entry %d, but datanode %s reports changes up to entry %d; start the "+
+		"metadata server with the newest copy of its directory, or accept the loss with: "+
+		"ozone admin om recover --dir %s",
 		ErrOutdated, m.cfg.Dir, last, hb.Node.Id, hb.Acknowledged, m.cfg.Dir)
 	if m.Voters() == 1 { // it would lead again at each start, until its log is long enough to hide the loss
 		err = errors.Join(err, m.node.Refuse(err))

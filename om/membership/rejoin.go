@@ -40,14 +40,15 @@ func (m *Member) open() (*raftnode.Node, error) {
 		return node, err
 	}
 	if m.peers == nil {
-		return nil, fmt.Errorf("%w; this om has no peers to get it from: %s", err, m.howToRestore())
+		return nil, fmt.Errorf("%w; this metadata server has no peers to get it from: %s", err, m.howToRestore())
 	}
 	m.setStatus("its state cannot be used; looking for a leader to rejoin the group: " + err.Error())
 	m.log.Error().Err(err).Msg("the state cannot be used; looking for a leader to rejoin the group")
 	leader, silence := m.findLeader()
 	if leader == "" {
 		return nil, fmt.Errorf(
-			"%w; could not rejoin the group: no leader of the other oms was found (%s): start them first", err, silence)
+			"%w; could not rejoin the group: no leader of the other metadata servers was found (%s): "+
+				"start them first", err, silence)
 	}
 	aside, moveErr := raftnode.QuarantineState(m.cfg.Dir, err, time.Now())
 	if moveErr != nil {

@@ -22,8 +22,8 @@ func (m *Member) otherKey(info *ompb.GroupInfo) bool {
 var ErrOtherSecretKey = errors.New("another key of S3 secrets")
 
 func keyMismatch(id string) string {
-	return "this om's key of S3 secrets differs from that of " + id +
-		": all oms need the same file ozone.om.s3.secret.key.file (secret.key in the metadata directory)"
+	return "this metadata server's key of S3 secrets differs from that of " + id +
+		": all metadata servers need the same file ozone.om.s3.secret.key.file (secret.key in the metadata directory)"
 }
 
 // checkKeys compares keys with the running peers before the state is opened.

@@ -62,7 +62,8 @@ func (m *Member) explainOutage() string {
 			continue
 		}
 		if s.Refusal != nil {
-			return fmt.Sprintf("%s refuses the connection of this om, so they cannot elect one: %v", s.ID, s.Refusal)
+			return fmt.Sprintf(
+				"%s refuses the connection of this metadata server, so they cannot elect one: %v", s.ID, s.Refusal)
 		}
 		voters++
 		if !s.Answers {
@@ -73,25 +74,26 @@ func (m *Member) explainOutage() string {
 		}
 	}
 	if voters == 0 {
-		return "this om has just joined and has not heard from a leader since; /readyz of the other oms says why"
+		return "this metadata server has just joined and has not heard from a leader since; " +
+			"/readyz of the other metadata servers says why"
 	}
 	needed := voters/2 + 1
 	if len(empty) > 0 && voters-len(silent)-len(empty) < needed {
-		return fmt.Sprintf("%d of %d oms must have their metadata, but the %s of %s %s empty; "+
-			"start them with the old ones, or if those are lost for good, "+
-			"continue with an om that has metadata as \"ozone admin om recover --help\" describes", needed, voters,
+		return fmt.Sprintf("%d of %d metadata servers must have their metadata, but the %s of %s %s empty; start "+
+			"them with the old ones, or if those are lost for good, continue with a metadata server that has "+
+			"metadata as \"ozone admin om recover --help\" describes", needed, voters,
 			english.PluralWord(len(empty), "directory", "directories"), english.WordSeries(empty, "and"),
 			english.PluralWord(len(empty), "is", "are"))
 	}
 	if voters-len(silent) < needed {
-		return fmt.Sprintf("%d of %d oms must run, but %s %s not answer; start them, or if they are lost for good, "+
-			"continue with the others as \"ozone admin om recover --help\" describes",
+		return fmt.Sprintf("%d of %d metadata servers must run, but %s %s not answer; start them, "+
+			"or if they are lost for good, continue with the others as \"ozone admin om recover --help\" describes",
 			needed, voters, english.WordSeries(silent, "and"), english.PluralWord(len(silent), "does", "do"))
 	}
 	if err := m.Incomplete(); err != nil {
 		return err.Error()
 	}
-	return "enough of them run, but they have not elected one; /readyz of each om says why"
+	return "enough of them run, but they have not elected one; /readyz of each metadata server says why"
 }
 
 // ExplainNoLeader adds the reason to a NotLeader error if it names no leader.
@@ -101,5 +103,5 @@ func (m *Member) ExplainNoLeader(err error) error {
 	if why == nil || !errors.As(err, &e) || e.Code != ozerr.NotLeader || e.Detail != "" {
 		return err
 	}
-	return ozerr.New(ozerr.NotLeader, "the oms have no leader: %s", *why)
+	return ozerr.New(ozerr.NotLeader, "the metadata servers have no leader: %s", *why)
 }

@@ -63,7 +63,7 @@ func claim(dir, id string) error {
 	case err != nil:
 		return err
 	case stored != id:
-		return fmt.Errorf("%s belongs to om %q, but this is %q: check that directories "+
+		return fmt.Errorf("%s belongs to metadata server %q, but this is %q: check that directories "+
 			"were not swapped and ozone.om.node.id did not change", dir, stored, id)
 	}
 	return nil

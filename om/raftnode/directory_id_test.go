@@ -18,7 +18,7 @@ func TestDirectoryOfAnotherNode(t *testing.T) {
 	if n, err := Open(other); err == nil {
 		closeNode(t, n)
 		t.Fatal("om2 works with the directory of om1")
-	} else if errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), `belongs to om "om1", but this is "om2"`) {
+	} else if errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), `belongs to metadata server "om1", but this is "om2"`) {
 		t.Error(err)
 	}
 	n = openOne(t, cfg)

@@ -24,7 +24,7 @@ func clocks(f *Facts) *ompb.Problem {
 		}
 	}
 	return warning("om-clocks", "Clocks disagree",
-		"Until they agree, nothing expires, and an om with a wrong clock does not lead.",
+		"Until they agree, nothing expires, and a metadata server with a wrong clock does not lead.",
 		"Check the time synchronisation (NTP) of the machines.", wrong)
 }
 
@@ -33,9 +33,10 @@ func datanodeClocks(f *Facts) *ompb.Problem {
 	for _, n := range f.Datanodes {
 		if d := f.Offsets[n.ID]; d > 0 {
 			wrong = append(wrong,
-				fmt.Sprintf("%s (%s) is %s ahead of om", n.Node.GetHost(), n.ID, d.Round(time.Second)))
+				fmt.Sprintf("%s (%s) is %s ahead of the metadata server", n.Node.GetHost(), n.ID, d.Round(time.Second)))
 		} else if d < 0 {
-			wrong = append(wrong, fmt.Sprintf("%s (%s) is %s behind om", n.Node.GetHost(), n.ID, -d.Round(time.Second)))
+			wrong = append(wrong, fmt.Sprintf(
+				"%s (%s) is %s behind the metadata server", n.Node.GetHost(), n.ID, -d.Round(time.Second)))
 		}
 	}
 	return warning("datanode-clocks", plural(len(wrong), "datanode")+" with a wrong clock",

@@ -22,7 +22,7 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 	var down []string
 	for _, n := range f.Datanodes {
 		if n.Health != fleet.Healthy && !f.OutOf[n.ID] {
-			last := "no heartbeat since om started"
+			last := "no heartbeat since the metadata server started"
 			if !n.Seen.IsZero() {
 				last = "last heartbeat " + f.relative(n.Seen)
 			}
@@ -31,8 +31,9 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 	}
 	return warning("datanodes-down", plural(len(down), "datanode")+" down",
 		"Their copies are out of reach. After some minutes, they are made again from others, if there are any.",
-		"Start them again. If a disk or machine was replaced, there is nothing to do for its old datanode: "+
-			"om forgets it when its data has been copied, at once with \"ozone admin datanode forget ID\".", down)
+		"Start them again. If a disk or machine was replaced, there is nothing to do for its old datanode: the "+
+			"metadata server forgets it when its data has been copied, "+
+			"at once with \"ozone admin datanode forget ID\".", down)
 }
 
 func failedDisks(f *Facts) *ompb.Problem {
@@ -53,7 +54,7 @@ func failedDisks(f *Facts) *ompb.Problem {
 func unadoptedDatanodes(f *Facts) *ompb.Problem {
 	if f.Unused != nil {
 		return problem("metadata-not-followed", ompb.Problem_ERROR, "The datanodes do not follow this metadata",
-			"The om that gave this status serves no clients.", f.Unused.Error(), f.Unadopted)
+			"The metadata server that gave this status serves no clients.", f.Unused.Error(), f.Unadopted)
 	}
 	return warning("datanodes-not-adopted", plural(len(f.Unadopted), "datanode")+" not adopted",
 		"They still follow the metadata from before the recovery, so they are not used.",
@@ -67,10 +68,10 @@ func foreignDatanodes(f *Facts) *ompb.Problem {
 		return nil
 	case len(f.Datanodes) > 0:
 		return warning("foreign-datanodes", title, "They report to this cluster, but are ignored.",
-			"Correct the addresses of om in their settings.", f.Foreign)
+			"Correct the addresses of the metadata servers in their settings.", f.Foreign)
 	}
 	return problem("only-foreign-datanodes", ompb.Problem_ERROR, title,
-		"This cluster is new and has no datanodes. Perhaps the oms have lost their metadata.",
+		"This cluster is new and has no datanodes. Perhaps the metadata servers have lost their metadata.",
 		"If so, restore it (docs/metadata-recovery.md): the objects are still on the datanodes. "+
 			"Otherwise correct the settings.",
 		f.Foreign)

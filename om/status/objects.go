@@ -39,7 +39,7 @@ func lostContainers(f *Facts) *ompb.Problem {
 	return ofContainers("containers-lost", ompb.Problem_ERROR, n, "container", "without a good copy",
 		"The objects in them may be unreadable.",
 		f.bringBack()+" \"ozone admin container report\" shows which containers are affected. "+
-			"If the disks are lost and no object is listed, only past versions need them: "+
+			"If the disks are lost and no object is listed, only soft-deleted objects need them: "+
 			"\"ozone sh bucket purge-history\" drops those.")
 }
 
@@ -49,8 +49,8 @@ func contradictedBlocks(f *Facts) *ompb.Problem {
 	}
 	return problem("metadata-contradiction", ompb.Problem_ERROR,
 		"The metadata contradicts itself about "+plural(len(f.Contradictions), "block"),
-		"om's records disagree about whether objects use these blocks, so the blocks are kept and can still be read. "+
-			"The cause is a bug or damaged metadata.",
+		"The metadata server's records disagree about whether objects use these blocks, "+
+			"so the blocks are kept and can still be read. The cause is a bug or damaged metadata.",
 		`Keep the present backups of the metadata, run "ozone admin check", and report this as a bug, with the lines `+
 			"below.", f.Contradictions)
 }

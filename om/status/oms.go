@@ -32,12 +32,13 @@ func unreachableOMs(f *Facts) *ompb.Problem {
 			down = append(down, m.ID)
 		}
 	}
-	meaning := fmt.Sprintf("The cluster stops if fewer than %d of %d oms run.", f.members()/2+1, f.members())
+	meaning := fmt.Sprintf(
+		"The cluster stops if fewer than %d of %d metadata servers run.", f.members()/2+1, f.members())
 	if f.members() == 1 {
-		meaning = "Only one om has the metadata. The cluster stops if it fails."
+		meaning = "Only one metadata server has the metadata. The cluster stops if it fails."
 	}
-	return warning("oms-down", plural(len(down), "om")+" down", meaning,
-		"Start every om again. One with an empty directory copies the metadata from the others.", down)
+	return warning("oms-down", plural(len(down), "metadata server")+" down", meaning,
+		"Start every metadata server again. One with an empty directory copies the metadata from the others.", down)
 }
 
 func foreignOMs(f *Facts) *ompb.Problem {
@@ -47,10 +48,10 @@ func foreignOMs(f *Facts) *ompb.Problem {
 			found = append(found, m.ID+": "+m.Foreign)
 		}
 	}
-	return warning("foreign-oms", plural(len(found), "om")+" of another cluster",
+	return warning("foreign-oms", plural(len(found), "metadata server")+" of another cluster",
 		fmt.Sprintf("They answer at addresses of this cluster, but are ignored. "+
-			"The cluster stops if fewer than %d of its %d oms run.", f.members()/2+1, f.members()),
-		"Correct the addresses if these oms belong to another store. "+
+			"The cluster stops if fewer than %d of its %d metadata servers run.", f.members()/2+1, f.members()),
+		"Correct the addresses if these metadata servers belong to another store. "+
 			"Otherwise start them again with an empty directory and the settings of this cluster.", found)
 }
 
@@ -65,9 +66,11 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 			unknown = append(unknown, m.ID+" does not answer: ozone admin om decommission -nodeid "+m.ID)
 		}
 	}
-	return warning("oms-not-configured", plural(len(unknown), "om")+" not in the settings",
-		fmt.Sprintf("Every member of the group counts, so %d of %d oms must run.", f.members()/2+1, f.members()),
-		"Remove oms that no longer exist, with the command above. Add the others to ozone.om.nodes on every server.",
+	return warning("oms-not-configured", plural(len(unknown), "metadata server")+" not in the settings",
+		fmt.Sprintf(
+			"Every member of the group counts, so %d of %d metadata servers must run.", f.members()/2+1, f.members()),
+		"Remove metadata servers that no longer exist, with the command above. "+
+			"Add the others to ozone.om.nodes on every server.",
 		unknown)
 }
 
@@ -94,7 +97,8 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		return nil
 	}
 	return warning("too-few-metadata-backups", "The metadata has too few copies", fmt.Sprintf(
-		"%s should keep a current copy, in case every om is lost. Only %d do.", plural(want, "datanode"), have),
+		"%s should keep a current copy, in case every metadata server is lost. Only %d do.",
+		plural(want, "datanode"), have),
 		"Free space on the datanodes, or see their logs. Until then, make backups: ozone admin om backup DIRECTORY.",
 		lacking)
 }
@@ -109,9 +113,10 @@ func differingOMs(f *Facts) *ompb.Problem {
 	if len(differing) == 0 {
 		return nil
 	}
-	return problem("oms-differ", ompb.Problem_ERROR, "The oms have different metadata",
+	return problem("oms-differ", ompb.Problem_ERROR, "The metadata servers have different metadata",
 		"They have applied the same changes, but their rows differ from the leader's. Some answers may be wrong.",
-		"Start all oms. One that differs from a majority ends, and gets the metadata of the others at its next start.",
+		"Start all metadata servers. "+
+			"One that differs from the quorum exits, and gets the metadata of the others at its next start.",
 		differing)
 }
 
@@ -123,7 +128,7 @@ func replacedMetadata(f *Facts) *ompb.Problem {
 		}
 	}
 	return warning("metadata-replaced", "Metadata was replaced",
-		"An om could not use its metadata, moved it aside and got that of the others.",
+		"A metadata server could not use its metadata, moved it aside and got that of the others.",
 		"Read the reason, and check the disk if there was damage. Then delete these directories.", aside)
 }
 

@@ -35,11 +35,12 @@ func unconfirmedCopies(f *Facts) *ompb.Problem {
 	if !f.Safety.GetUnknown() && f.Safety.GetUnconfirmedContainers() == 0 {
 		return nil
 	}
-	meaning := "A write has failed, damage was reported, or om has not compared the copies yet."
+	meaning := "A write has failed, damage was reported, or the metadata server has not compared the copies yet."
 	action := "Missing copies are made without a command."
 	if len(f.Safety.Silent) > 0 {
-		meaning = "These have not answered om just now, or cannot use a disk, so their copies do not count."
-		action = f.choose("If it lasts, check their disks, and that om can reach their data ports.",
+		meaning = "These have not answered the metadata server just now, or cannot use a disk, " +
+			"so their copies do not count."
+		action = f.choose("If it lasts, check their disks, and that the metadata server can reach their data ports.",
 			"If it lasts, check these disks.")
 	}
 	return problem("copies-in-doubt", ompb.Problem_WARNING, "The store may have too few copies", meaning,
@@ -56,7 +57,7 @@ func laggingOMs(f *Facts) *ompb.Problem {
 			return nil
 		}
 	}
-	return problem("oms-behind", ompb.Problem_WARNING, "An om has not caught up",
-		"It has no vote yet, or does not follow the leader closely, so fewer oms may fail.",
-		askBeforeStopping+`If it lasts, see "ozone admin om roles" and the logs of the oms.`, nil)
+	return problem("oms-behind", ompb.Problem_WARNING, "A metadata server has not caught up",
+		"It has no vote yet, or does not follow the leader closely, so fewer metadata servers may fail.",
+		askBeforeStopping+`If it lasts, see "ozone admin om roles" and the logs of the metadata servers.`, nil)
 }

@@ -68,12 +68,13 @@ func omDisk(f *Facts) *ompb.Problem {
 		}
 	}
 	if !f.OMFull {
-		return warning("follower-disk-full", plural(len(full), "om")+" with a full disk",
-			"It leaves leadership to the others, and ends when it cannot write.",
+		return warning("follower-disk-full", plural(len(full), "metadata server")+" with a full disk",
+			"It leaves leadership to the others, and exits when it cannot write.",
 			"Free space on this disk.", full)
 	}
 	return problem("metadata-disk-full", ompb.Problem_ERROR, "The disk with the metadata is full",
-		"Om refuses everything that needs more space, including deletions that it would have to keep for an undo.",
+		"The metadata server refuses everything that needs more space, "+
+			"including deletions that it would have to keep for an undo.",
 		f.choose("Free space on this disk, or make it larger.",
 			"Free space on this disk, or restart the server with --metadata-dir and a folder on a disk that has room.")+
 			` If an attack has filled it, "ozone undo" still works. `+
@@ -101,6 +102,7 @@ func heldHistory(f *Facts) *ompb.Problem {
 
 func lateTasks(f *Facts) *ompb.Problem {
 	return warning("tasks-late", "Background work has fallen behind", "Until it is done, space may not be freed.",
-		"The log of the leading om says if a task fails. Otherwise give om a faster disk. "+f.bringBack(),
+		"The log of the leading metadata server says if a task fails. "+
+			"Otherwise give the metadata server a faster disk. "+f.bringBack(),
 		f.LateTasks)
 }

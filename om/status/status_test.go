@@ -72,7 +72,7 @@ func TestAssess(t *testing.T) {
 	}{
 		"fine":                     {func(*Facts) {}, "", "", false},
 		"one datanode down":        {func(f *Facts) { f.Datanodes[0].Health = fleet.Dead }, "1 datanode down", "dn1 (1)", false},
-		"replaced datanode":        {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1), no heartbeat since om started", false},
+		"replaced datanode":        {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1), no heartbeat since the metadata server started", false},
 		"decommissioned":           {func(f *Facts) { f.Datanodes[0].Health, f.OutOf["1"] = fleet.Dead, true }, "", "", false},
 		"failed disk":              {func(f *Facts) { f.Datanodes[1].Disks = []*dnpb.Disk{{Path: "/d1", Failed: true, Reason: "I/O error"}} }, "1 disk failed", "/d1 on dn2: I/O error", false},
 		"too few copies":           {func(f *Facts) { f.Safety = &ompb.Safety{ShortContainers: 7} }, "7 containers with too few copies", "", false},
@@ -83,22 +83,22 @@ func TestAssess(t *testing.T) {
 		"lost container":           {func(f *Facts) { f.Containers[string(evaluation.Missing)] = 1 }, "1 container without a good copy", "", true},
 		"unreadable object":        {func(f *Facts) { f.Missing = []string{"vol/photos/cat.jpg"} }, "1 object cannot be read", "vol/photos/cat.jpg", true},
 		"many unreadable":          {func(f *Facts) { f.Missing, f.MoreMissing = []string{"a/b/c", "a/b/d"}, true }, "More than 2 objects", "a/b/c", true},
-		"om down":                  {func(f *Facts) { f.OMs[2].Reachable = false }, "1 om down", "om3", false},
-		"om of another cluster":    {func(f *Facts) { f.OMs[2].Reachable, f.OMs[2].Foreign = false, "CID-2" }, "1 om of another cluster", "om3: CID-2", false},
-		"om never joined":          {func(f *Facts) { f.OMs[2].Member = false }, "1 om down", "om3 has not joined", false},
-		"om replaced":              {func(f *Facts) { f.OMs[2].Configured, f.OMs[2].Reachable = false, false }, "1 om not in the settings", "decommission -nodeid om3", false},
-		"om not added":             {func(f *Facts) { f.OMs[2].Configured = false }, "1 om not in the settings", "om3 is running", false},
+		"om down":                  {func(f *Facts) { f.OMs[2].Reachable = false }, "1 metadata server down", "om3", false},
+		"om of another cluster":    {func(f *Facts) { f.OMs[2].Reachable, f.OMs[2].Foreign = false, "CID-2" }, "1 metadata server of another cluster", "om3: CID-2", false},
+		"om never joined":          {func(f *Facts) { f.OMs[2].Member = false }, "1 metadata server down", "om3 has not joined", false},
+		"om replaced":              {func(f *Facts) { f.OMs[2].Configured, f.OMs[2].Reachable = false, false }, "1 metadata server not in the settings", "decommission -nodeid om3", false},
+		"om not added":             {func(f *Facts) { f.OMs[2].Configured = false }, "1 metadata server not in the settings", "om3 is running", false},
 		"foreign datanode":         {func(f *Facts) { f.Foreign = []string{"dn9 (9): CID-2"} }, "1 datanode of another cluster", "dn9 (9): CID-2", false},
 		"wrong clock":              {func(f *Facts) { f.OMs[1].Clock = "its clock is 2 h ahead" }, "Clocks disagree", "om2: its clock", false},
 		"unconfirmed date":         {func(f *Facts) { f.Clock, f.Unconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
-		"datanode ahead":           {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "1 datanode with a wrong clock", "dn2 (2) is 2h0m0s ahead of om", false},
-		"datanodes behind":         {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "2 datanodes with a wrong clock", "dn1 (1) is 1m0s behind om", false},
-		"follower's disk full":     {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 om with a full disk", "om2: no inodes left", false},
+		"datanode ahead":           {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "1 datanode with a wrong clock", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
+		"datanodes behind":         {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "2 datanodes with a wrong clock", "dn1 (1) is 1m0s behind the metadata server", false},
+		"follower's disk full":     {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
 		"no inodes":                {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes" }, "1 disk without room for new data", "/d1 on dn2: no free inodes", false},
 		"metadata disk full":       {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
 		"full soon":                {func(f *Facts) { f.Growth = float64(240<<30) / (24 * 3600) }, "Space is running out", "", false},
 		"full in years":            {func(f *Facts) { f.Growth = 1000 }, "", "", false},
-		"different rows":           {func(f *Facts) { f.OMs[1].Differs = "it has 3 rows" }, "The oms have different metadata", "om2: it has 3 rows", true},
+		"different rows":           {func(f *Facts) { f.OMs[1].Differs = "it has 3 rows" }, "The metadata servers have different metadata", "om2: it has 3 rows", true},
 		"damaged metadata":         {func(f *Facts) { f.OMs[1].Replaced = []string{"/data/damaged-1 (x)"} }, "Metadata was replaced", "om2: /data/damaged-1 (x)", false},
 		"old copy of the metadata": {func(f *Facts) { f.Datanodes[1].OldBackup = time.Hour }, "metadata has too few copies", "dn2 (2): its copy is 1h0m0s old", false},
 		"no room for copies": {func(f *Facts) {
@@ -107,13 +107,13 @@ func TestAssess(t *testing.T) {
 		"recovered today":        {func(f *Facts) { f.Recovered = now.Add(-time.Hour) }, "metadata was restored or recovered", "", false},
 		"recovered before":       {func(f *Facts) { f.Recovered = now.Add(-48 * time.Hour) }, "", "", false},
 		"lost secrets":           {func(f *Facts) { f.Unreadable = []string{"alice"} }, "1 access key without a usable secret", "alice", false},
-		"open to other machines": {func(f *Facts) { f.OpenTo = "0.0.0.0:9862" }, "Anyone can use this store", "om at 0.0.0.0:9862", false},
+		"open to other machines": {func(f *Facts) { f.OpenTo = "0.0.0.0:9862" }, "Anyone can use this store", "metadata server at 0.0.0.0:9862", false},
 		"expiring certificate": {func(f *Facts) {
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}}}
 		}, "TLS certificates expire soon", "s3g1", false},
 		"open gateway and om": {func(f *Facts) {
 			f.OpenTo, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "open-mode", Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
-		}, "Anyone can use this store", "om at 0.0.0.0:9862\ns3g at 0.0.0.0:9878", false},
+		}, "Anyone can use this store", "metadata server at 0.0.0.0:9862\ns3g at 0.0.0.0:9878", false},
 		"lost disk": {func(f *Facts) {
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}

@@ -153,7 +153,7 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	}
 	switch at, unlocks := p.request.At.GetTimeNs(), s.to.GetProperty().GetNoObjectLock(); {
 	case at != 0 && at < p.bucket.CreatedNs:
-		s.Stays = "the bucket did not exist at that moment"
+		s.Stays = "the bucket did not exist at that point in time"
 	case s.suspendsVersioning() && p.bucket.Versioning == "Suspended":
 		s.Stays = "it is suspended, and cannot be turned off entirely"
 	case !found:

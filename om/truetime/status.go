@@ -44,7 +44,7 @@ func (s Status) String() string {
 		return fmt.Sprintf("jumped %s by %s",
 			direction(s.Jump, "forward", "back"), s.Jump.Abs().Round(time.Millisecond))
 	case s.Blind:
-		return "not yet compared with another om"
+		return "not yet compared with another metadata server"
 	case s.Late():
 		return fmt.Sprintf("%s later than the last change: until that is confirmed, objects expire late",
 			s.Gap.Round(time.Hour))

@@ -103,8 +103,8 @@ func findOM(disks []*Disk) (string, error) {
 func checkOnlyOM(dir string) error {
 	at, err := raftnode.Inspect(dir)
 	if err == nil && !slices.Equal(at.Voters, []string{at.ID}) {
-		return ozerr.New(ozerr.InvalidRequest, "the metadata in %s belongs to several oms. To continue without the "+
-			"others, run: ozone admin om recover --dir %[1]s", dir)
+		return ozerr.New(ozerr.InvalidRequest, "the metadata in %s belongs to several metadata servers. "+
+			"To continue without the others, run: ozone admin om recover --dir %[1]s", dir)
 	}
 	return err
 }

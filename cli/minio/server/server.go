@@ -178,7 +178,8 @@ func isRestored(ctx context.Context, store *client.Client) bool {
 // command line finds.
 const omPort = 9862
 
-const noOMAddress = "ozone server does not use %s: its om listens on this machine only, where other commands find it"
+const noOMAddress = "ozone server does not use %s: " +
+	"its metadata server listens on this machine only, where other commands find it"
 
 func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
 	cluster, err := standalone.Start(ctx, o)
