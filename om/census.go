@@ -98,7 +98,7 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 	if c.Data, err = t.repair.Copies(fresh, s.cfg.Blocks.LeastReplicas(3)); err != nil {
 		return nil, nil, err
 	}
-	c.Services = append(c.Services, s.writeService(t, c.Servers))
+	c.Services = append(c.Services, s.writeService(t, c.Servers), leaderService(oms))
 	s.countOMs(c, oms, t.term, logged)
 	if s.cfg.DiskSet != nil {
 		set, err := s.cfg.DiskSet()
@@ -200,6 +200,18 @@ func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.
 		}
 	}
 	return service
+}
+
+// leaderService returns the oms that would take changes as the leader. An om with a full disk only votes.
+func leaderService(oms []membership.Standing) safety.Service {
+	var roomy []string
+	for _, m := range oms {
+		if m.Voter && m.Disk == "" {
+			roomy = append(roomy, "om "+m.ID)
+		}
+	}
+	return safety.Service{Group: safety.Group{Copies: safety.GoodCopies(roomy), Need: 1},
+		Outage: "No om with room on its disk would be left, so changes would fail."}
 }
 
 // countOMs adds the oms to a census. A committed entry may be on only a bare majority of the oms, so a
