@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // The commands go through all pages, and the command that an undo prints undoes it.
@@ -126,4 +127,31 @@ func TestUndoAsks(t *testing.T) {
 
 	ozone("sh bucket fork /s3v/photos /s3v/photos-test --expires 2h", "", 0)
 	ozone("undo photos-test --at 5m -y", "", 0, "The bucket is a fork that expires at")
+}
+
+// An attacker can let lifecycle rules do the deleting. The undo names those objects, and a command that restores them.
+func TestUndoByUserNamesExpiredObjects(t *testing.T) {
+	c := ozonetest.Start(t).Client()
+	ozone := func(line, want string) string {
+		t.Helper()
+		r := runWith(c, "content", strings.Fields(line)...)
+		if r.code != 0 || !strings.Contains(r.out, want) {
+			t.Fatalf("%s does not say %q: %v", line, want, r)
+		}
+		return r.out
+	}
+	ozone("sh volume create vol1", "")
+	ozone("sh bucket create vol1/photos", "")
+	ozone("sh key put vol1/photos/beach -", "")
+	ozone("sh snapshot create vol1/photos before", "")
+	lifecycle := client.WithOrigin(t.Context(), client.Origin{Actor: ompb.LifecycleActor})
+	ref := client.BucketRef{Volume: "vol1", Bucket: "photos"}
+	if _, err := c.DeleteObjects(lifecycle, ref, []client.DeleteKey{{Key: "beach"}}, ""); err != nil {
+		t.Fatal(err)
+	}
+	out := ozone("sh bucket undo vol1/photos --at before --exact --by app", "which app may have caused: beach.")
+	_, advice, _ := strings.Cut(out, "overwritten: ozone ")
+	advice, _, _ = strings.Cut(advice, "\n")
+	ozone(advice, "Restored 1 key")
+	ozone("sh key cat vol1/photos/beach", "content")
 }

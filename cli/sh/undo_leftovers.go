@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // findUploads counts the unfinished uploads among the changes of a plan. They may be those of honest clients, and an
@@ -42,10 +43,41 @@ func (u *undo) findStaleTargets(ctx context.Context, plan client.UndoPlan) (name
 	return names, err
 }
 
+// ofAllUsers returns the options of an undo that restores the same period whoever has changed it, and deletes nothing.
+func (u *undo) ofAllUsers() client.UndoOptions {
+	o := u.options
+	o.By, o.Exact, o.AcceptIncomplete = "", false, true
+	return o
+}
+
+// findExpired counts the keys of which lifecycle rules have deleted an object that an undo of one user's changes does
+// not restore. The history cannot tell whether that user caused the deletion with a rule, a tag or a new version.
+func (u *undo) findExpired(ctx context.Context) (found client.KeySample, err error) {
+	if u.options.By == "" || u.options.By == ompb.LifecycleActor || u.options.DeletedID != 0 {
+		return found, nil
+	}
+	o, previous := u.ofAllUsers(), ""
+	for {
+		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
+		for _, step := range plan.Steps {
+			if v := step.Version; step.ChangedBy == ompb.LifecycleActor && !v.DeleteMarker && v.Key != previous {
+				found.Add(client.KeySample{Count: 1, First: v.Key})
+				previous = v.Key
+			}
+		}
+		if o.After = plan.Next; err != nil || len(o.After) == 0 {
+			return found, err
+		}
+	}
+}
+
 // findLeftovers completes the outcome of an undo, given the last page of its plan.
 func (u *undo) findLeftovers(ctx context.Context, o *outcome, plan client.UndoPlan) (err error) {
 	o.lostVersions = plan.LostVersions
 	if o.staleTargets, err = u.findStaleTargets(ctx, plan); err != nil {
+		return err
+	}
+	if o.expired, err = u.findExpired(ctx); err != nil {
 		return err
 	}
 	o.uploads, err = u.findUploads(ctx, plan)
@@ -64,6 +96,11 @@ func (u *undo) nameLeftovers(o *outcome) {
 	if n := o.shared; n.Count > 0 {
 		fmt.Fprintf(u.s.Out, "Changed by %s and by another user, so only an undo without --by goes back "+
 			"to that point in time: %s.\n", u.options.By, sample(n))
+	}
+	if n := o.expired; n.Count > 0 {
+		fmt.Fprintf(u.s.Out, "Not restored, because lifecycle rules deleted them, which %s may have caused: %s.\n"+
+			"To restore them, and what other users have deleted or overwritten: %s\n",
+			u.options.By, sample(n), u.commandLine(u.ofAllUsers()))
 	}
 	if n := o.relabelled; n.Count > 0 {
 		fmt.Fprintf(u.s.Out, "Check the tags and ACLs of these keys, which have changed since that point in time and "+

@@ -34,6 +34,7 @@ type outcome struct {
 	by                string        // whom the history names for them
 
 	uploads      client.KeySample // that stay unfinished
+	expired      client.KeySample // see findExpired
 	lostVersions bool             // see client.UndoPlan
 	staleTargets []string
 
@@ -70,7 +71,11 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 // one.
 func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
 	result := &outcome{preview: preview, undone: map[string]uint64{}}
-	if result.err = u.undoSettings(ctx, result); result.err != nil || u.keepObjects {
+	if result.err = u.undoSettings(ctx, result); result.err != nil {
+		return result
+	}
+	if u.keepObjects {
+		result.expired, result.err = u.findExpired(ctx)
 		return result
 	}
 	var running errgroup.Group
@@ -147,7 +152,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	found := o.changes()+o.raced+o.failed > 0
 	if found {
 		u.summarize(o)
-	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count == 0 &&
+	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count+o.expired.Count == 0 &&
 		!o.incomplete && !o.lostVersions && len(o.staleTargets) == 0 && !o.namedSettings {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}

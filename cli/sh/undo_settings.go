@@ -57,7 +57,7 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		}
 	}
 	if o.settings > 0 && u.options.By != "" {
-		fmt.Fprintf(u.s.Out, "What other callers or lifecycle rules have done under these settings stays; "+
+		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
 			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
 	}
 	if o.preview && o.settings > 0 && u.options.By == "" {
