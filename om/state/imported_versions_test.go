@@ -155,6 +155,7 @@ func TestAmbiguousIDsAreRefused(t *testing.T) {
 	for id, accepted := range map[string]bool{
 		"18f59603-a557-1948-0000-000000000001": true,
 		"3HL4kqtJlcpXroDTDmJ.rmSpXd3dIbrH":     true,
+		"00000000-0000-0000-0000-000000000000": false,
 		"18F59603-A557-1948-0000-000000000001": false,
 		"18F59603A55719480000000000000001":     false,
 		"18f59603a55719480000000000000001    ": false,

@@ -132,6 +132,8 @@ func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case w.Code == http.StatusNotFound && r.URL.Query().Has("uploadId"):
 		fmt.Fprint(w, "<Error><Code>NoSuchUpload</Code></Error>")
+	case w.Code == http.StatusBadRequest && operation == "DELETE":
+		fmt.Fprint(w, "<Error><Code>InvalidArgument</Code><Message>Invalid version id specified</Message></Error>")
 	case r.Method == http.MethodPost:
 		fmt.Fprint(w, "<Result><Bucket>bucket</Bucket><Key>key</Key><UploadId>1</UploadId></Result>")
 	case r.Method == http.MethodGet:
@@ -185,6 +187,7 @@ func TestWhatChangesTheTarget(t *testing.T) {
 		{"an object with the id of a marker", "failed", func(s *scene) { s.versioned(); s.object.DeleteMarker = true }},
 		{"a key that the target changes", "failed", func(s *scene) { s.change.Key = "/key" }},
 		{"a deletion", "DELETE done", (*scene).deleted},
+		{"a deletion of an impossible id", "DELETE done", func(s *scene) { s.deleted(); s.status["DELETE"] = 400 }},
 		{"a failed deletion", "DELETE failed", func(s *scene) { s.deleted(); s.status["DELETE"] = 500 }},
 		{"a deletion while om is away", "failed", func(s *scene) { s.deleted(); s.err = ozerr.Unavailable }},
 		{"a deletion of a key that the target changes", "done", func(s *scene) { s.deleted(); s.change.Key = "/key" }},

@@ -145,9 +145,13 @@ func (s *Client) Remove(ctx context.Context, v Version, headers http.Header) err
 	}
 	maps.Copy(r.Header, headers)
 	_, err := s.Send(ctx, r)
-	switch minio.ToErrorResponse(err).Code {
+	switch response := minio.ToErrorResponse(err); response.Code {
 	case "NoSuchKey", "NoSuchVersion", "XMinioInvalidObjectName": // the store does not have it, or cannot
 		return nil
+	case "InvalidArgument":
+		if response.Message == "Invalid version id specified" { // no version there can have this id
+			return nil
+		}
 	}
 	return err
 }

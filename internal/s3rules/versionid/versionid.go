@@ -20,10 +20,13 @@ func Other(id string) string {
 	return Dashed(id)
 }
 
+// nilUUID is the id under which MinIO stores the null version.
+const nilUUID = "00000000-0000-0000-0000-000000000000"
+
 // Ambiguous reports whether another store could take id for a different id. MinIO ignores surrounding white space and
 // the case of a UUID, so replicating a version with such an id would replace or delete another version there.
 func Ambiguous(id string) bool {
 	lower := strings.ToLower(id)
 	isUUID := Other(lower) != lower
-	return id != strings.TrimSpace(id) || (isUUID && id != lower)
+	return id == nilUUID || id != strings.TrimSpace(id) || (isUUID && id != lower)
 }
