@@ -198,6 +198,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	decided := false // authorize reads some documents before it decides
 	if g.cfg.Secure {
 		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, on, decided) }
+		r.Revoked = func(r *request.Request) error { return g.access.Revoked(*r, *on, decided) }
 	}
 	if err := g.authorize(r, row, on); err != nil {
 		return err

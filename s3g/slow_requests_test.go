@@ -1,9 +1,11 @@
 package s3g_test
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -189,5 +191,40 @@ func TestRevokedCredentialsChangeNothingInIAM(t *testing.T) {
 		if status, _, body := api.query(t, thief, "iam", "CreateAccessKey"); status != 403 {
 			t.Errorf("%s: %d %s", name, status, body)
 		}
+	}
+}
+
+// trickle is an endless body of 10 KB a second.
+type trickle struct{ onRead func() }
+
+func (b trickle) Read(p []byte) (int, error) {
+	b.onRead()
+	time.Sleep(100 * time.Millisecond)
+	return min(len(p), 1000), nil
+}
+
+// An upload that never ends must not keep its space after its sender has been locked out.
+func TestEndlessUploadEndsWithItsPermission(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	clerk := w.clerk("s3:*")
+	w.ok("root", "PUT /office", "")
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	body := trickle{onRead: sync.OnceFunc(func() { w.dismiss(clerk) })}
+	r, err := http.NewRequestWithContext(ctx, "PUT", w.url+"/office/k", body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.ContentLength = 1 << 30
+	r.Header.Set("Expect", "100-continue") // the client reads the body only after the request has been authorized
+	conformance.Signer{AccessKey: clerk, Secret: w.signers[clerk].secret}.Header(r, "UNSIGNED-PAYLOAD")
+	resp, err := (&http.Transport{ExpectContinueTimeout: time.Minute}).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != 403 {
+		t.Errorf("the PUT has the status %d", resp.StatusCode)
 	}
 }

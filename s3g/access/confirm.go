@@ -4,6 +4,7 @@
 package access
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
@@ -31,6 +32,16 @@ func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAll
 		return nil
 	}
 	return a.AllowOperation(again.Unrecorded(), on)
+}
+
+// Revoked returns the error of Confirm if it is a denial. An upload takes space long before its end, so it must not
+// outlast its rights. Other errors are ignored, so that a short outage of om does not end an upload.
+func (a *Control) Revoked(r request.Request, on request.Resource, operationAllowed bool) error {
+	err := a.Confirm(&r, &on, operationAllowed)
+	if err != nil && request.Translate(&r, err).Status < http.StatusInternalServerError {
+		return err
+	}
+	return nil
 }
 
 // repetition returns a function that decides on n again, with the addressed bucket as it is then.

@@ -17,6 +17,9 @@ const (
 	pressureShare = 6
 )
 
+// bodyCheckInterval is how often a body that is still arriving runs the check of SetCheck.
+const bodyCheckInterval = 5 * time.Second
+
 // Body is a request body with a rolling deadline. Reading fails with RequestTimeout if the
 // client sends nothing for the stall time, or less than minRate over it. Only the time spent
 // waiting for the client counts, not the time that the gateway takes to store.
@@ -29,6 +32,9 @@ type Body struct {
 
 	unverified *Ticket // of a client without valid credentials, nil otherwise
 	buffered   bool    // the operation keeps all of the body in memory
+
+	check   func() error // see SetCheck; may be nil
+	checked time.Time    // when check was set, or has last passed
 
 	ended    bool          // the body has been read to its end
 	deadline time.Time     // of the connection, as last set
@@ -62,6 +68,13 @@ func (b *Body) SetUnverified(t *Ticket, buffered bool) {
 
 // SetVerified removes the mark of SetUnverified.
 func (b *Body) SetVerified() { b.SetUnverified(nil, false) }
+
+// SetCheck makes Read call check every few seconds, and fail with its error.
+func (b *Body) SetCheck(check func() error) {
+	if b != nil {
+		b.check, b.checked = check, time.Now()
+	}
+}
 
 // Refuse adds headers to the response to a request that failed. Clients that see
 // "Connection: close" stop sending a large body.
@@ -105,6 +118,12 @@ func (b *Body) extend(now time.Time) {
 
 // Read reads from the client. It returns RequestTimeout if the client is too slow.
 func (b *Body) Read(p []byte) (int, error) {
+	if b.check != nil && time.Since(b.checked) >= bodyCheckInterval {
+		if err := b.check(); err != nil {
+			return 0, err
+		}
+		b.checked = time.Now()
+	}
 	if b.unverified == nil {
 		return b.read(p)
 	}

@@ -71,6 +71,7 @@ func ReadDigested(r *Request, v any) error {
 // and the trailer.
 func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
 	if r.Confirm != nil {
+		r.Incoming.SetCheck(func() error { return r.Revoked(r) })
 		o.Confirm = func() error {
 			if time.Since(r.Start) < ConfirmAfter {
 				return nil

@@ -66,6 +66,8 @@ type Request struct {
 
 	// Confirm decides again whether the caller may make the request. It is nil in open mode.
 	Confirm func(*Request) error
+	// Revoked is like Confirm, but changes nothing and returns only denials.
+	Revoked func(*Request) error
 }
 
 // Remote returns the address of the client for logs.
