@@ -79,6 +79,7 @@ func (s *Server) register(r *rpc.Server) {
 	})
 	rpc.Bulk(r, "dn.Read", s.readRemote)
 	rpc.Unary(r, "dn.ListBlocks", s.ListBlocks)
+	rpc.Unary(r, "dn.ScrubBackup", s.scrubBackup)
 	rpc.Unary(r, "dn.Probe", s.probe)
 }
 

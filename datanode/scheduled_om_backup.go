@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/security/blocktoken"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -78,13 +81,14 @@ func (s *Server) keepBackups(ctx context.Context) {
 
 // keepBases copies a base whenever one is due, and when the newest one or its changes are damaged.
 func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan struct{}, copied chan<- struct{}) {
-	for rest := time.Duration(0); ticks.Sleep(ctx, rest); {
+	verifyAfter := pause // the datanode may never run for as long as backupChecked
+	for rest := time.Duration(0); ticks.Sleep(ctx, rest); verifyAfter = backupChecked {
 		select {
 		case <-ctx.Done():
 			return
 		case <-due:
-		case <-time.After(backupChecked):
-			if !s.backupIsDamaged() {
+		case <-time.After(verifyAfter):
+			if s.verifyBackup() == nil {
 				rest = 0
 				continue
 			}
@@ -101,20 +105,35 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 	}
 }
 
-// backupIsDamaged reads the newest base and all its changes.
-func (s *Server) backupIsDamaged() bool {
+// scrubBackup answers "dn.ScrubBackup".
+func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) (*dnpb.ScrubBackupResponse, error) {
+	use := blocktoken.Use{Block: &commonpb.BlockID{}, Container: true}
+	if err := cmp.Or(s.checkNode(req.GetNode()), s.guard.allow(ctx, req.GetToken(), use)); err != nil {
+		return nil, err
+	}
+	damage := s.verifyBackup()
+	if damage == nil {
+		return &dnpb.ScrubBackupResponse{}, nil
+	}
+	_, err := s.copyBase(ctx)
+	replaced := err == nil && s.verifyBackup() == nil
+	return &dnpb.ScrubBackupResponse{Damage: errors.Join(damage, err).Error(), Replaced: replaced}, nil
+}
+
+// verifyBackup reads the newest base and all its changes, and returns the damage.
+func (s *Server) verifyBackup() error {
 	dir := s.backupsDir()
-	if dir == "" {
-		return false
+	if dir == "" || s.cfg.OMBackup == 0 {
+		return nil
 	}
 	chain, err := ombackup.Newest(dir)
 	if err != nil { // copyChanges finds that too
-		return false
+		return nil
 	}
 	if err = chain.Verify(); err != nil {
 		s.log.Error().Err(err).Msg("this datanode's backup of om's metadata is damaged, so it copies a new one")
 	}
-	return err != nil
+	return err
 }
 
 func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error) {
@@ -153,6 +172,10 @@ func (s *Server) copyChanges(ctx context.Context) (long bool, err error) {
 
 // copyBase fetches a complete backup. It returns "" if other datanodes keep the backups.
 func (s *Server) copyBase(ctx context.Context) (string, error) {
+	if err := s.copyingBase.LockContext(ctx); err != nil {
+		return "", err
+	}
+	defer s.copyingBase.Unlock()
 	dir := s.backupsDir()
 	if dir == "" {
 		return "", nil

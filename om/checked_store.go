@@ -2,11 +2,13 @@ package om
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -16,7 +18,7 @@ import (
 const (
 	// inspectionTimeout is the time allowed for reading all record headers of a container from a busy hard disk.
 	inspectionTimeout = 15 * time.Minute
-	// scrubTimeout bounds the reading of all files of another om.
+	// scrubTimeout bounds the reading of all files of another om, or of a backup of the metadata.
 	scrubTimeout = time.Hour
 )
 
@@ -62,6 +64,27 @@ func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding,
 	ctx, cancel := context.WithTimeout(ctx, scrubTimeout)
 	defer cancel()
 	return c.s.member.Scrub(ctx, id)
+}
+
+func (c *checkedStore) BackupKeepers() (keepers []*commonpb.Node, err error) {
+	ids, err := raftnode.Read(c.s.node, c.s.backupKeepers)
+	for _, n := range c.t.nodes.All() {
+		if slices.Contains(ids, n.Node.Id) {
+			keepers = append(keepers, n.Node)
+		}
+	}
+	return keepers, err
+}
+
+func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*dnpb.ScrubBackupResponse, error) {
+	timeout, resp := requestTimeout, &dnpb.ScrubBackupResponse{}
+	if c.s.view.Health(node.Id) == fleet.Healthy {
+		timeout = scrubTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req := &dnpb.ScrubBackupRequest{Node: node.Id, Token: c.token(0)}
+	return resp, c.client(node).Call(ctx, "dn.ScrubBackup", req, resp)
 }
 
 func (c *checkedStore) Reported() []uint64 { return c.s.view.Held() }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // rot changes a text wherever it is in om's table files, without replacing the files.
@@ -132,4 +133,30 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 	eventually(t, "the check passes", func() bool {
 		return runCheck(t, m.Cluster, client.CheckOptions{ReadData: true}).Passed
 	})
+}
+
+// The only om has nothing but this backup to recover from.
+func TestCheckReplacesADamagedMetadataBackup(t *testing.T) {
+	dir := t.TempDir()
+	copies := filepath.Join(dir, "datanode-1", "om-backup")
+	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "1h"})})
+	openBucket(t, c)
+	base, _, err := ombackup.Fetch(t.Context(), c.om, &ompb.GetBackup{}, copies, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	info, err := os.Stat(base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(base, info.Size()-1); err != nil {
+		t.Fatal(err)
+	}
+	report := runCheck(t, c, client.CheckOptions{ReadData: true})
+	if !report.Passed || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Text, base) {
+		t.Errorf("the report should pass and name the backup: %v", report)
+	}
+	if _, _, _, err := ombackup.Find(copies); err != nil {
+		t.Errorf("after the check: %v", err)
+	}
 }

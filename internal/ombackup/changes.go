@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -65,9 +66,12 @@ func Newest(dir string) (c Chain, err error) {
 // Dir returns the folder for the changes.
 func (c Chain) Dir() string { return c.Base.Path + changesSuffix }
 
-// Verify reads all files of the chain, and returns an error if one is damaged or missing.
+// Verify reads all files of the chain from the disk, and returns an error if one is damaged or missing.
 func (c Chain) Verify() error {
 	files, err := chainOf(c.Base.Path)
+	for _, path := range files {
+		uncached.Evict(path)
+	}
 	if err == nil {
 		_, _, err = verifyChain(files)
 	}

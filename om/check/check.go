@@ -20,6 +20,10 @@ type Store interface {
 	OMs(ctx context.Context) []OM
 	// ScrubOM has an om verify its files, and returns the damage.
 	ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error)
+	// BackupKeepers returns the datanodes that keep backups of the metadata.
+	BackupKeepers() ([]*commonpb.Node, error)
+	// ScrubBackup has a datanode verify its backup of the metadata, and replace a damaged one.
+	ScrubBackup(context.Context, *commonpb.Node) (*dnpb.ScrubBackupResponse, error)
 	// Reported returns the containers that datanodes report, in order.
 	Reported() []uint64
 	// AllHaveReported reports whether Reported covers every datanode.
@@ -65,6 +69,9 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	d := &data{metadata: m, store: store, options: o, report: report, silent: map[string]error{}}
 	d.options.Step = func(done float64) error { return o.Step(share + done*(1-share)) }
 	if err := d.checkContainers(ctx); err != nil {
+		return nil, err
+	}
+	if err := d.checkBackups(ctx); err != nil {
 		return nil, err
 	}
 	if o.Last.GetDeletionsStopped() && m.count[ompb.Finding_ERROR] == 0 && d.mayHaveMissedErrors() {

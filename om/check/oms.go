@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -17,13 +18,7 @@ type OM struct {
 
 // checkOMs compares the oms with each other. If the check reads data, each om also verifies its files.
 func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
-	wasDamaged := slices.ContainsFunc(o.Last.GetFindings(), func(last *ompb.Finding) bool {
-		return last.Kind == KindDamagedFile && last.Severity == ompb.Finding_WARNING
-	})
-	unverified := KindUnchecked
-	if wasDamaged { // the next check must read the files too
-		unverified = KindDamagedFile
-	}
+	wasDamaged, unverified := o.fileWasDamaged(), o.kindOfUnverified()
 	all := store.OMs(ctx)
 	if slices.ContainsFunc(all, func(om OM) bool { return om.Silent }) && ticks.Sleep(ctx, retryAfter) {
 		all = store.OMs(ctx)
@@ -47,4 +42,44 @@ func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
 			}
 		}
 	}
+}
+
+// checkBackups has the datanodes verify their backups of the metadata, whenever the oms verify their files.
+func (d *data) checkBackups(ctx context.Context) error {
+	if !d.options.ReadData && !d.options.fileWasDamaged() {
+		return nil
+	}
+	keepers, err := d.store.BackupKeepers()
+	if err != nil {
+		return err
+	}
+	for _, node := range keepers {
+		var resp *dnpb.ScrubBackupResponse
+		err := d.ask(ctx, node, func() (err error) { resp, err = d.store.ScrubBackup(ctx, node); return err })
+		backup := "the metadata backup on datanode " + node.Id
+		switch {
+		case err != nil:
+			d.add(ompb.Finding_WARNING, d.options.kindOfUnverified(), "%s could not be verified: %v", backup, err)
+		case resp.Replaced:
+			d.add(ompb.Finding_NOTE, KindDamagedFile, "%s was damaged, and is written again: %s", backup, resp.Damage)
+		case resp.Damage != "":
+			d.add(ompb.Finding_WARNING, KindDamagedFile, "%s is damaged: %s", backup, resp.Damage)
+		}
+	}
+	return nil
+}
+
+// fileWasDamaged reports whether the last check has found a damaged file that could not be repaired.
+func (o Options) fileWasDamaged() bool {
+	return slices.ContainsFunc(o.Last.GetFindings(), func(last *ompb.Finding) bool {
+		return last.Kind == KindDamagedFile && last.Severity == ompb.Finding_WARNING
+	})
+}
+
+// kindOfUnverified returns the kind of the finding for files that could not be verified.
+func (o Options) kindOfUnverified() string {
+	if o.fileWasDamaged() { // the next check must read the files too
+		return KindDamagedFile
+	}
+	return KindUnchecked
 }

@@ -875,6 +875,112 @@ func (x *StoredBlock) GetCrc32C() uint32 {
 	return 0
 }
 
+// ScrubBackupRequest ("dn.ScrubBackup") has a datanode verify its newest backup of om's metadata, and replace the backup
+// if it is damaged.
+type ScrubBackupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`   // as in WriteRequest
+	Token         []byte                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"` // secure mode: for container 0, which does not exist
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubBackupRequest) Reset() {
+	*x = ScrubBackupRequest{}
+	mi := &file_dnpb_datanode_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubBackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubBackupRequest) ProtoMessage() {}
+
+func (x *ScrubBackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dnpb_datanode_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubBackupRequest.ProtoReflect.Descriptor instead.
+func (*ScrubBackupRequest) Descriptor() ([]byte, []int) {
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ScrubBackupRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ScrubBackupRequest) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+type ScrubBackupResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Damage        string                 `protobuf:"bytes,1,opt,name=damage,proto3" json:"damage,omitempty"` // "" if there is none
+	Replaced      bool                   `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubBackupResponse) Reset() {
+	*x = ScrubBackupResponse{}
+	mi := &file_dnpb_datanode_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubBackupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubBackupResponse) ProtoMessage() {}
+
+func (x *ScrubBackupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_dnpb_datanode_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubBackupResponse.ProtoReflect.Descriptor instead.
+func (*ScrubBackupResponse) Descriptor() ([]byte, []int) {
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ScrubBackupResponse) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *ScrubBackupResponse) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
 // ProbeRequest ("dn.Probe") succeeds if the disks of the datanode are there, and the leader has taken a heartbeat that
 // was begun after the request had arrived.
 type ProbeRequest struct {
@@ -888,7 +994,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_dnpb_datanode_proto_msgTypes[9]
+	mi := &file_dnpb_datanode_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1006,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[9]
+	mi := &file_dnpb_datanode_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1019,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{9}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProbeRequest) GetNode() string {
@@ -946,7 +1052,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[10]
+	mi := &file_dnpb_datanode_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1064,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[10]
+	mi := &file_dnpb_datanode_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1077,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{10}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ProbeResponse) GetHostname() string {
@@ -1002,7 +1108,7 @@ type ContainerReport struct {
 
 func (x *ContainerReport) Reset() {
 	*x = ContainerReport{}
-	mi := &file_dnpb_datanode_proto_msgTypes[11]
+	mi := &file_dnpb_datanode_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1014,7 +1120,7 @@ func (x *ContainerReport) String() string {
 func (*ContainerReport) ProtoMessage() {}
 
 func (x *ContainerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[11]
+	mi := &file_dnpb_datanode_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1027,7 +1133,7 @@ func (x *ContainerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerReport.ProtoReflect.Descriptor instead.
 func (*ContainerReport) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{11}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ContainerReport) GetId() uint64 {
@@ -1143,7 +1249,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_dnpb_datanode_proto_msgTypes[12]
+	mi := &file_dnpb_datanode_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1261,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[12]
+	mi := &file_dnpb_datanode_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1274,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{12}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Heartbeat) GetNode() *commonpb.Node {
@@ -1367,7 +1473,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_dnpb_datanode_proto_msgTypes[13]
+	mi := &file_dnpb_datanode_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1485,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[13]
+	mi := &file_dnpb_datanode_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1498,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{13}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OrderFailure) GetId() uint64 {
@@ -1434,7 +1540,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_dnpb_datanode_proto_msgTypes[14]
+	mi := &file_dnpb_datanode_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1552,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[14]
+	mi := &file_dnpb_datanode_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1565,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{14}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BadBlock) GetBlock() *commonpb.BlockID {
@@ -1492,7 +1598,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_dnpb_datanode_proto_msgTypes[15]
+	mi := &file_dnpb_datanode_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1610,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[15]
+	mi := &file_dnpb_datanode_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1623,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{15}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Disk) GetPath() string {
@@ -1596,7 +1702,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[16]
+	mi := &file_dnpb_datanode_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1714,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[16]
+	mi := &file_dnpb_datanode_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1727,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{16}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HeartbeatResponse) GetClusterId() string {
@@ -1721,7 +1827,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_dnpb_datanode_proto_msgTypes[17]
+	mi := &file_dnpb_datanode_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1839,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[17]
+	mi := &file_dnpb_datanode_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +1852,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{17}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TokenKey) GetId() uint64 {
@@ -1787,7 +1893,7 @@ type BlockToken struct {
 
 func (x *BlockToken) Reset() {
 	*x = BlockToken{}
-	mi := &file_dnpb_datanode_proto_msgTypes[18]
+	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1799,7 +1905,7 @@ func (x *BlockToken) String() string {
 func (*BlockToken) ProtoMessage() {}
 
 func (x *BlockToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[18]
+	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1812,7 +1918,7 @@ func (x *BlockToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockToken.ProtoReflect.Descriptor instead.
 func (*BlockToken) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{18}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BlockToken) GetKey() uint64 {
@@ -1888,7 +1994,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_dnpb_datanode_proto_msgTypes[19]
+	mi := &file_dnpb_datanode_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +2006,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[19]
+	mi := &file_dnpb_datanode_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2019,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{19}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Order) GetId() uint64 {
@@ -2025,7 +2131,7 @@ type ReconcileContainer struct {
 
 func (x *ReconcileContainer) Reset() {
 	*x = ReconcileContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[20]
+	mi := &file_dnpb_datanode_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2143,7 @@ func (x *ReconcileContainer) String() string {
 func (*ReconcileContainer) ProtoMessage() {}
 
 func (x *ReconcileContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[20]
+	mi := &file_dnpb_datanode_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2156,7 @@ func (x *ReconcileContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileContainer.ProtoReflect.Descriptor instead.
 func (*ReconcileContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReconcileContainer) GetContainer() uint64 {
@@ -2113,7 +2219,7 @@ type DeleteContainer struct {
 
 func (x *DeleteContainer) Reset() {
 	*x = DeleteContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[21]
+	mi := &file_dnpb_datanode_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2231,7 @@ func (x *DeleteContainer) String() string {
 func (*DeleteContainer) ProtoMessage() {}
 
 func (x *DeleteContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[21]
+	mi := &file_dnpb_datanode_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2244,7 @@ func (x *DeleteContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteContainer.ProtoReflect.Descriptor instead.
 func (*DeleteContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{21}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteContainer) GetContainer() uint64 {
@@ -2164,7 +2270,7 @@ type DeleteBlocks struct {
 
 func (x *DeleteBlocks) Reset() {
 	*x = DeleteBlocks{}
-	mi := &file_dnpb_datanode_proto_msgTypes[22]
+	mi := &file_dnpb_datanode_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2282,7 @@ func (x *DeleteBlocks) String() string {
 func (*DeleteBlocks) ProtoMessage() {}
 
 func (x *DeleteBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[22]
+	mi := &file_dnpb_datanode_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2295,7 @@ func (x *DeleteBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBlocks.ProtoReflect.Descriptor instead.
 func (*DeleteBlocks) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{22}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteBlocks) GetBlocks() []*commonpb.BlockID {
@@ -2208,7 +2314,7 @@ type CloseContainer struct {
 
 func (x *CloseContainer) Reset() {
 	*x = CloseContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[23]
+	mi := &file_dnpb_datanode_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2220,7 +2326,7 @@ func (x *CloseContainer) String() string {
 func (*CloseContainer) ProtoMessage() {}
 
 func (x *CloseContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[23]
+	mi := &file_dnpb_datanode_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +2339,7 @@ func (x *CloseContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainer.ProtoReflect.Descriptor instead.
 func (*CloseContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{23}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CloseContainer) GetContainer() uint64 {
@@ -2315,7 +2421,13 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\vStoredBlock\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\x04R\x05local\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12\x16\n" +
-	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\"L\n" +
+	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\">\n" +
+	"\x12ScrubBackupRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\fR\x05token\"I\n" +
+	"\x13ScrubBackupResponse\x12\x16\n" +
+	"\x06damage\x18\x01 \x01(\tR\x06damage\x12\x1a\n" +
+	"\breplaced\x18\x02 \x01(\bR\breplaced\"L\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
@@ -2461,7 +2573,7 @@ func file_dnpb_datanode_proto_rawDescGZIP() []byte {
 }
 
 var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_dnpb_datanode_proto_goTypes = []any{
 	(ContainerState)(0),               // 0: ozone.datanode.ContainerState
 	(ListBlocksRequest_Inspection)(0), // 1: ozone.datanode.ListBlocksRequest.Inspection
@@ -2474,48 +2586,50 @@ var file_dnpb_datanode_proto_goTypes = []any{
 	(*ListBlocksRequest)(nil),         // 8: ozone.datanode.ListBlocksRequest
 	(*ListBlocksResponse)(nil),        // 9: ozone.datanode.ListBlocksResponse
 	(*StoredBlock)(nil),               // 10: ozone.datanode.StoredBlock
-	(*ProbeRequest)(nil),              // 11: ozone.datanode.ProbeRequest
-	(*ProbeResponse)(nil),             // 12: ozone.datanode.ProbeResponse
-	(*ContainerReport)(nil),           // 13: ozone.datanode.ContainerReport
-	(*Heartbeat)(nil),                 // 14: ozone.datanode.Heartbeat
-	(*OrderFailure)(nil),              // 15: ozone.datanode.OrderFailure
-	(*BadBlock)(nil),                  // 16: ozone.datanode.BadBlock
-	(*Disk)(nil),                      // 17: ozone.datanode.Disk
-	(*HeartbeatResponse)(nil),         // 18: ozone.datanode.HeartbeatResponse
-	(*TokenKey)(nil),                  // 19: ozone.datanode.TokenKey
-	(*BlockToken)(nil),                // 20: ozone.datanode.BlockToken
-	(*Order)(nil),                     // 21: ozone.datanode.Order
-	(*ReconcileContainer)(nil),        // 22: ozone.datanode.ReconcileContainer
-	(*DeleteContainer)(nil),           // 23: ozone.datanode.DeleteContainer
-	(*DeleteBlocks)(nil),              // 24: ozone.datanode.DeleteBlocks
-	(*CloseContainer)(nil),            // 25: ozone.datanode.CloseContainer
-	(*commonpb.BlockID)(nil),          // 26: ozone.common.BlockID
-	(*commonpb.Node)(nil),             // 27: ozone.common.Node
+	(*ScrubBackupRequest)(nil),        // 11: ozone.datanode.ScrubBackupRequest
+	(*ScrubBackupResponse)(nil),       // 12: ozone.datanode.ScrubBackupResponse
+	(*ProbeRequest)(nil),              // 13: ozone.datanode.ProbeRequest
+	(*ProbeResponse)(nil),             // 14: ozone.datanode.ProbeResponse
+	(*ContainerReport)(nil),           // 15: ozone.datanode.ContainerReport
+	(*Heartbeat)(nil),                 // 16: ozone.datanode.Heartbeat
+	(*OrderFailure)(nil),              // 17: ozone.datanode.OrderFailure
+	(*BadBlock)(nil),                  // 18: ozone.datanode.BadBlock
+	(*Disk)(nil),                      // 19: ozone.datanode.Disk
+	(*HeartbeatResponse)(nil),         // 20: ozone.datanode.HeartbeatResponse
+	(*TokenKey)(nil),                  // 21: ozone.datanode.TokenKey
+	(*BlockToken)(nil),                // 22: ozone.datanode.BlockToken
+	(*Order)(nil),                     // 23: ozone.datanode.Order
+	(*ReconcileContainer)(nil),        // 24: ozone.datanode.ReconcileContainer
+	(*DeleteContainer)(nil),           // 25: ozone.datanode.DeleteContainer
+	(*DeleteBlocks)(nil),              // 26: ozone.datanode.DeleteBlocks
+	(*CloseContainer)(nil),            // 27: ozone.datanode.CloseContainer
+	(*commonpb.BlockID)(nil),          // 28: ozone.common.BlockID
+	(*commonpb.Node)(nil),             // 29: ozone.common.Node
 }
 var file_dnpb_datanode_proto_depIdxs = []int32{
-	26, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
-	26, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
+	28, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
+	28, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
 	6,  // 2: ozone.datanode.ReadResponse.location:type_name -> ozone.datanode.BlockLocation
 	7,  // 3: ozone.datanode.BlockLocation.pieces:type_name -> ozone.datanode.BlockPiece
 	1,  // 4: ozone.datanode.ListBlocksRequest.inspect:type_name -> ozone.datanode.ListBlocksRequest.Inspection
 	10, // 5: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
 	0,  // 6: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
-	27, // 7: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
-	13, // 8: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
-	17, // 9: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
-	15, // 10: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
-	16, // 11: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
-	13, // 12: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
-	26, // 13: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	21, // 14: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
-	19, // 15: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
-	26, // 16: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
-	24, // 17: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
-	25, // 18: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
-	22, // 19: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
-	23, // 20: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
-	27, // 21: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
-	26, // 22: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
+	29, // 7: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
+	15, // 8: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
+	19, // 9: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
+	17, // 10: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
+	18, // 11: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
+	15, // 12: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
+	28, // 13: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
+	23, // 14: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	21, // 15: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
+	28, // 16: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
+	26, // 17: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
+	27, // 18: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
+	24, // 19: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
+	25, // 20: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
+	29, // 21: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
+	28, // 22: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
 	23, // [23:23] is the sub-list for method output_type
 	23, // [23:23] is the sub-list for method input_type
 	23, // [23:23] is the sub-list for extension type_name
@@ -2528,7 +2642,7 @@ func file_dnpb_datanode_proto_init() {
 	if File_dnpb_datanode_proto != nil {
 		return
 	}
-	file_dnpb_datanode_proto_msgTypes[19].OneofWrappers = []any{
+	file_dnpb_datanode_proto_msgTypes[21].OneofWrappers = []any{
 		(*Order_DeleteBlocks)(nil),
 		(*Order_CloseContainer)(nil),
 		(*Order_ReconcileContainer)(nil),
@@ -2540,7 +2654,7 @@ func file_dnpb_datanode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dnpb_datanode_proto_rawDesc), len(file_dnpb_datanode_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
