@@ -19,7 +19,8 @@ const versionMark = "?versionId="
 
 // CopySource parses x-amz-copy-source: bucket/key or /bucket/key with an optional ?versionId,
 // escaped as a query. It decodes the value before it splits it, because goofys escapes the slash.
-// goofys also sends a space as "+", while all other clients send a plus as %2B.
+// As on AWS, "+" is a space, on which goofys relies. Only geesefs means a plus by it, as on MinIO, and would otherwise
+// leave such files behind when it renames them.
 func CopySource(h http.Header) (client.KeyRef, error) {
 	raw := h.Get("X-Amz-Copy-Source")
 	source, version := raw, ""
@@ -28,6 +29,9 @@ func CopySource(h http.Header) (client.KeyRef, error) {
 		if err := CheckVersion(version); err != nil {
 			return client.KeyRef{}, err
 		}
+	}
+	if strings.HasPrefix(h.Get("User-Agent"), "GeeseFS/") {
+		source = strings.ReplaceAll(source, "+", "%2B")
 	}
 	plain, err := url.QueryUnescape(source)
 	if err != nil {
