@@ -32,6 +32,7 @@ type Client struct {
 	largeObjects *lru.Cache[largeObjectKey, *largeObject]
 	reports      chan struct{} // one element for each report that is being sent
 	unused       unused
+	inFlight     inFlight
 
 	collecting, sending *semaphore.Weighted // bytes, see Config.StripeMemory
 
@@ -55,6 +56,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		readCached: fdpass.ReadCached,
 	}
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
+	c.inFlight.charged = map[UsageScope]int64{}
 	c.buckets, _ = lru.New[BucketRef, bucketEntry](maxBuckets) // fails only for a size below 1
 	c.largeObjects, _ = lru.New[largeObjectKey, *largeObject](maxLargeObjects)
 	c.ctx, c.cancel = context.WithCancel(context.Background())

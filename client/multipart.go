@@ -140,7 +140,7 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 	if err != nil {
 		return Part{}, err
 	}
-	blocks, size, digests, err := c.store(ctx, kind, body, o)
+	blocks, size, digests, err := c.store(ctx, ref.BucketRef, kind, body, o)
 	if err != nil {
 		return Part{}, err
 	}

@@ -53,7 +53,7 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 	if err != nil {
 		return Object{}, err
 	}
-	blocks, size, digests, err := c.store(ctx, kind, body, o)
+	blocks, size, digests, err := c.store(ctx, ref.BucketRef, kind, body, o)
 	if err != nil {
 		return Object{}, err
 	}

@@ -26,13 +26,13 @@ func (c *Client) kindOf(ctx context.Context, ref BucketRef, o PutOptions) (block
 }
 
 // store writes body durably to datanodes, and then calls o.Finish.
-func (c *Client) store(ctx context.Context, kind blockKind, body io.Reader,
+func (c *Client) store(ctx context.Context, bucket BucketRef, kind blockKind, body io.Reader,
 	o PutOptions) ([]*commonpb.Block, uint64, Digests, error) {
 	if o.Finish == nil {
 		// Hide the SharedReader interface, because only Finish could report the result of its check of the bytes.
 		body = struct{ io.Reader }{body}
 	}
-	blocks, size, err := c.writeBody(ctx, kind, body)
+	blocks, size, err := c.writeBody(ctx, bucket, kind, body)
 	var digests Digests
 	if err == nil && o.Finish != nil {
 		digests, err = o.Finish(int64(size))
@@ -48,16 +48,22 @@ func (c *Client) store(ctx context.Context, kind blockKind, body io.Reader,
 }
 
 // writeBody writes body into blocks. With an error, it returns the blocks that are complete.
-func (c *Client) writeBody(ctx context.Context, kind blockKind, body io.Reader) ([]*commonpb.Block, uint64, error) {
+func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind,
+	body io.Reader) ([]*commonpb.Block, uint64, error) {
 	source := newBodySource(ctx, body, c.chunks, c.cfg.Window)
 	defer source.stop()
 	w := &writer{c: c, ctx: ctx, kind: kind}
 	defer w.end()
+	reserved := reservation{c: c, bucket: bucket}
+	defer reserved.release()
 	for !w.last {
 		ch, err := source.next(w.idleAt())
 		switch err {
 		case nil:
-			err = w.add(ch)
+			size := int64(len(ch.data))
+			if err = w.add(ch); err == nil && !w.last {
+				err = reserved.grow(ctx, size)
+			}
 		case errIdle:
 			err = w.idle()
 		case io.EOF:
