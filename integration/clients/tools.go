@@ -106,10 +106,13 @@ func S3FS(t *testing.T, ep Endpoint) {
 // always replays the requests that it sends.
 func Goofys(t *testing.T, ep Endpoint) { mountLikeGoofys(t, ep, "goofys") }
 
-// GeeseFS mounts a bucket with the successor of goofys, if that is in PATH.
-func GeeseFS(t *testing.T, ep Endpoint) { mountLikeGoofys(t, ep, "geesefs") }
+// GeeseFS mounts a bucket with the successor of goofys, if that is in PATH. Without a log file, version 0.43.8 crashes
+// in the background, also with MinIO.
+func GeeseFS(t *testing.T, ep Endpoint) {
+	mountLikeGoofys(t, ep, "geesefs", "--log-file", filepath.Join(t.TempDir(), "log"))
+}
 
-func mountLikeGoofys(t *testing.T, ep Endpoint, program string) {
+func mountLikeGoofys(t *testing.T, ep Endpoint, program string, flags ...string) {
 	path, err := exec.LookPath(program)
 	if err != nil {
 		t.Skipf("SKIPPED VISIBLY: %s is not in PATH", program)
@@ -119,7 +122,7 @@ func mountLikeGoofys(t *testing.T, ep Endpoint, program string) {
 	mount := func(name string) string {
 		dir := filepath.Join(c.dir, name)
 		c.run("mkdir", dir)
-		c.run(path, "--endpoint", ep.URL, bucket, dir)
+		c.run(path, append(flags, "--endpoint", ep.URL, bucket, dir)...)
 		t.Cleanup(func() { _, _ = c.try("fusermount3", "-u", "-z", dir) })
 		return dir
 	}
