@@ -168,6 +168,8 @@ func (w *world) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 
 func (w *world) apply(req *ompb.Request) (*ompb.Response, error) {
 	switch op := req.Op.(type) {
+	case *ompb.Request_GetUsage: // no quotas
+		return &ompb.Response{}, nil
 	case *ompb.Request_GetBucket:
 		if op.GetBucket.Ref.Bucket != "b" {
 			return nil, ozerr.New(ozerr.BucketNotFound, "%s", op.GetBucket.Ref.Bucket)
