@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // lostAfter is for how long rounds must have failed before a block counts as lost.
@@ -35,7 +37,8 @@ type Service struct {
 
 	finishing context.Context // ends when the last round is due
 	finish    context.CancelFunc
-	working   ticks.Mutex // held by backUp
+	leased    atomic.Bool // this gateway has the lease, or had it for the last round
+	finished  chan error  // receives the result of the last round
 
 	offered     context.Context // ends when AwaitOffer need not wait any longer
 	noteOffered context.CancelFunc
@@ -64,33 +67,61 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(), tried: make(chan struct{})}
 	s.finishing, s.finish = context.WithCancel(ctx)
+	s.finished = make(chan error, 1)
 	s.offered, s.noteOffered = context.WithCancel(ctx)
 	s.running.Go(func() { s.serveRestore(ctx) })
 	if cfg.From != "" {
 		s.running.Go(func() { s.answerInquiries(ctx) })
 	}
 	if cfg.To != "" {
-		s.running.Go(func() {
-			for ok := true; ok; ok = ticks.Sleep(s.finishing, time.Second) {
-				err := store.Client.RunWithLease(ctx, client.BackupJob, s.report, s.backUp)
-				if s.finishing.Err() == nil {
-					s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
-				}
-			}
-		})
+		s.running.Go(func() { s.finished <- s.run(ctx) })
 	}
 	return s, nil
 }
 
-// Shutdown makes a final restore point if this gateway is running the backup, and closes the service. The caller
-// must have stopped serving clients. If the final point fails or times out, the error is only logged.
+// run makes the backup whenever this gateway has the lease. It returns nil only after a successful last round.
+func (s *Service) run(ctx context.Context) error {
+	for {
+		err := s.store.Client.RunWithLease(ctx, client.BackupJob, s.report, s.backUp)
+		if s.finishing.Err() != nil {
+			return err
+		}
+		s.leased.Store(false)
+		s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
+		ticks.Sleep(s.finishing, time.Second)
+	}
+}
+
+// Shutdown makes a final restore point, and closes the service. If no gateway has the lease, Shutdown waits for the
+// lease. It fails if the final point fails or times out. The caller must have stopped serving clients.
 func (s *Service) Shutdown() error {
-	defer time.AfterFunc(lastRoundTimeout, s.stop).Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), lastRoundTimeout)
+	defer cancel()
+	context.AfterFunc(ctx, s.stop)
 	s.finish()
-	s.working.Lock()
-	s.stop()
-	s.working.Unlock()
-	return s.Close()
+	if s.cfg.To == "" || !s.owesFinalPoint(ctx) {
+		return s.Close()
+	}
+	err := <-s.finished
+	if err != nil {
+		err = fmt.Errorf("the final restore point has failed, so the backup may lack the last changes: %w",
+			cmp.Or(ctx.Err(), err))
+	}
+	return errors.Join(err, s.Close())
+}
+
+// owesFinalPoint reports true unless om confirms that the store is a trial, or that another gateway runs the backup.
+func (s *Service) owesFinalPoint(ctx context.Context) bool {
+	if s.leased.Load() {
+		return true
+	}
+	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err == nil && state.GetRestore().GetPaused() {
+		return false
+	}
+	status, err := s.store.Client.Status(ctx)
+	running := func(j client.JobStatus) bool { return j.Job == client.BackupJob && j.Running }
+	return err != nil || !slices.ContainsFunc(status.Jobs, running) || s.leased.Load() // the lease may just have come
 }
 
 // Close stops the service. A round that is under way is given up.
@@ -102,8 +133,7 @@ func (s *Service) Close() error {
 
 // backUp runs one round per interval until ctx is done, or until it has run the final round for Shutdown.
 func (s *Service) backUp(ctx context.Context) error {
-	s.working.Lock()
-	defer s.working.Unlock()
+	s.leased.Store(true)
 	defer s.writer.Store(nil)
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -125,11 +155,7 @@ func (s *Service) backUp(ctx context.Context) error {
 	if s.finishing.Err() == nil {
 		return ctx.Err()
 	}
-	err := s.step(ctx, regular)
-	if err != nil {
-		s.log.Error().Err(err).Msg("the last round before the stop has failed, so the backup may lack the last changes")
-	}
-	return err
+	return s.step(ctx, regular)
 }
 
 // step checks the backup if a check is due, and makes a restore point. Once the context regular is

@@ -299,7 +299,8 @@ func TestStoreThatListsNoVersions(t *testing.T) {
 func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
 	testenv.Slow(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
-		c.stop("s3g1", "om1", "dn1")
+		c.kill("s3g1")
+		c.stop("om1", "dn1")
 		clone := newSite(c.t, 1, 1<<30)
 		clone.backup, clone.dirs["om1"], clone.disks["dn1"] = c.backup, clone.copyOf(c.dirs["om1"]), c.disks["dn1"].afterPowerLoss(1)
 		c.startSite()

@@ -116,9 +116,26 @@ func TestCleanStopMakesALastPoint(t *testing.T) {
 		v.set(func() { v.rate = 1 })
 		c.store("too slow", 100)
 		began := time.Now()
-		if c.stop("s3g1"); time.Since(began) > 20*time.Second {
+		c.refused(c.tryStop("s3g1"), "the final restore point has failed")
+		if time.Since(began) > 20*time.Second {
 			t.Errorf("with a link that hangs, the stop took %v", time.Since(began))
 		}
+	})
+}
+
+// The last gateway stops before it has taken over the backup from the first.
+func TestLastGatewayMakesALastPoint(t *testing.T) {
+	testenv.Slow(t)
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		c.start("s3g2", "s3g3")
+		c.stop("s3g3", "s3g1")
+		want := objects{"last": c.store("last", 100)}
+		c.stop("s3g2")
+		at, points := v.points()
+		moved := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		moved.wantContents(moved.contents(), want)
+		moved.stop("s3g1") // a trial owes no point
 	})
 }
 

@@ -198,7 +198,7 @@ func TestFirstBackupIsKilled(t *testing.T) {
 	testenv.WithoutRace(t)
 	const size, pack, rate, kills = 256 << 10, 260 << 10, 20e3, 4
 	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = pack }, func(c *cluster, v *vault) {
-		c.stop("s3g1")
+		c.kill("s3g1")
 		want := objects{}
 		for i := range 80 {
 			want[fmt.Sprint(i)] = c.store(fmt.Sprint(i), size)
@@ -815,7 +815,7 @@ func TestFullPlaceIsPruned(t *testing.T) {
 		if _, left := v.points(); len(left) != len(points) {
 			t.Errorf("%d of %d points are left", len(left), len(points))
 		}
-		c.stop("s3g1")
+		c.refused(c.tryStop("s3g1"), "the final restore point has failed")
 		v.must(at.Write(v.ctx(), pack.Name, content, time.Time{}))
 		c.start("s3g1")
 		c.await("only the last version is left", 3*time.Minute, func() error {
@@ -837,7 +837,7 @@ func TestDisksTakeTurns(t *testing.T) {
 			_, err := place.Open(c.ctx(), c.backup.Place(dir), true)
 			c.must(err)
 		}
-		c.stop("s3g1")
+		c.kill("s3g1")
 		c.backup.To = usb
 		c.start("s3g1")
 		for i := range 3 {

@@ -288,13 +288,18 @@ func (c *cluster) newClientOf(machine string, to []string, server bool) *client.
 // stop stops a server as an operator does.
 func (c *cluster) stop(names ...string) {
 	for _, name := range names {
-		p := c.running[name]
-		delete(c.running, name)
-		if err := p.parts.Close(); err != nil {
+		if err := c.tryStop(name); err != nil {
 			c.t.Errorf("%s did not stop cleanly: %v", name, err)
 		}
-		p.network.Kill()
 	}
+}
+
+// tryStop stops a server, and returns the error with which its process would exit.
+func (c *cluster) tryStop(name string) error {
+	p := c.running[name]
+	delete(c.running, name)
+	defer p.network.Kill()
+	return p.parts.Close()
 }
 
 // kill ends servers at the same moment, without warning. A datanode also loses what its disk has not synced.
