@@ -41,6 +41,9 @@ func (c *Cluster) gatewayConfig() (settings *conf.Config, cfg s3g.Config, err er
 		}
 		return err
 	})
+	if err == nil {
+		err = c.checkConfiguredSSEKeys(cfg.ClusterKeys)
+	}
 	return settings, cfg, err
 }
 

@@ -61,6 +61,22 @@ func (c *Cluster) checkSSEKey(has func(name string) bool) error {
 		filepath.Join(c.Folders()[0], disks.SSEKey), strings.Join(notes, " "))
 }
 
+// checkConfiguredSSEKeys returns an error if the configured keys would hide a key that the store has in its folders.
+// The objects with that key could not be read, and the backup would lose the key.
+func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
+	if !c.sseKeyConfigured() {
+		return nil
+	}
+	path := filepath.Join(c.DataDir(), disks.SSEKey)
+	// A file that is missing or damaged hides no usable key.
+	if own, err := sse.ReadKeyring(path); err == nil && !configured.Includes(own) {
+		return ozerr.New(ozerr.InvalidRequest, "%s has a key that the configured keys lack, and encrypted objects may "+
+			"need it. Append its lines to the configured keys (in MINIO_KMS_SECRET_KEY, after a comma). "+
+			"If no object needs it, move %s out of every folder of the store", path, disks.SSEKey)
+	}
+	return nil
+}
+
 // noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
 func (c *Cluster) noteSSEKey() {
 	if !c.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again

@@ -65,6 +65,25 @@ func TestEncryptionKeysConfigured(t *testing.T) {
 	}
 }
 
+func TestConfiguredEncryptionKeysMustIncludeThatOfTheStore(t *testing.T) {
+	dir := t.TempDir()
+	closed := start(t, Options{DataDir: dir}).Close()
+	own, err := os.ReadFile(filepath.Join(dir, disks.SSEKey))
+	if err := errors.Join(closed, err); err != nil {
+		t.Fatal(err)
+	}
+	with := func(keys string) Options {
+		return Options{DataDir: dir, Conf: set(t, map[string]string{"ozone.s3g.sse.keys": keys})}
+	}
+	const other = "b:MTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTI="
+	if c, err := Start(t.Context(), with(other)); err == nil {
+		t.Fatal("the store starts without its key", c.Close())
+	} else if !strings.Contains(err.Error(), "the configured keys lack") {
+		t.Fatal(err)
+	}
+	start(t, with(other+","+string(own)))
+}
+
 // A key that is missing is replaced only if the operator says so, because objects may need it.
 func TestEncryptionKeyIsMissing(t *testing.T) {
 	dir := t.TempDir()

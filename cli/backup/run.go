@@ -93,7 +93,7 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 }
 
 // encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine. It
-// refuses damaged keys, because a restore could not read the encrypted objects.
+// refuses damaged keys, and those of another store, because a restore could not read the encrypted objects.
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
 	stores := discovery.Find(s.Running)
@@ -106,8 +106,15 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	if keys == nil || err != nil {
 		return nil, err
 	}
-	if _, err := sse.ParseKeyring(keys); err != nil {
+	ring, err := sse.ParseKeyring(keys)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	if i >= 0 { // without a readable key file of the store, there is nothing to compare
+		if used, err := sse.ReadKeyring(stores[i].EncryptionKeys); err == nil && !ring.Includes(used) {
+			return nil, ozerr.New(ozerr.InvalidArgument, "%s lack a key of %s, which the store uses: "+
+				"unset OZONE_SSE_KEYS and ozone.s3g.sse.key.file", source, stores[i].EncryptionKeys)
+		}
 	}
 	return keys, nil
 }

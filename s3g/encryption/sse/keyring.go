@@ -127,6 +127,11 @@ func keyChecksum(id string, key []byte) string {
 	return hex.EncodeToString(sum[:4])
 }
 
+// Includes reports whether the keyring has every key of another one, under the same id.
+func (k *Keyring) Includes(other *Keyring) bool {
+	return !slices.ContainsFunc(other.ids, func(id string) bool { return !bytes.Equal(k.keys[id], other.keys[id]) })
+}
+
 // ServesKMS reports whether the text of the keys has the line keyfile.ServesKMS.
 func (k *Keyring) ServesKMS() bool { return k.kms }
 
