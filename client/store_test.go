@@ -449,7 +449,7 @@ func TestRefusedObjectsTakeNoSpace(t *testing.T) {
 	}{
 		{"stored", bytes.NewReader(testBytes(2500, 1)), nil, nil, 0},
 		{"wrong bytes", bytes.NewReader(testBytes(2500, 1)), func(int64) (Digests, error) { return Digests{}, bad }, nil, 2500},
-		{"the client is gone", io.MultiReader(bytes.NewReader(testBytes(2500, 1)), iotest.ErrReader(bad)), nil, nil, 2048},
+		{"the client is gone", io.MultiReader(bytes.NewReader(testBytes(2500, 1)), iotest.ErrReader(bad)), nil, nil, 2176},
 		{"a condition fails", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.PreconditionFailed, "it is there"), 2500},
 		{"a lock forbids it", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.KeyLocked, "held"), 2500},
 		{"a bad id", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.InvalidArgument, "no id"), 2500},

@@ -47,7 +47,7 @@ func (c *Client) store(ctx context.Context, bucket BucketRef, kind blockKind, bo
 	return blocks, size, digests, nil
 }
 
-// writeBody writes body into blocks. With an error, it returns the blocks that are complete.
+// writeBody writes body into blocks. After an error, it gives them back without waiting for the sender of body.
 func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind,
 	body io.Reader) ([]*commonpb.Block, uint64, error) {
 	source := newBodySource(ctx, body, c.chunks, c.cfg.Window)
@@ -70,7 +70,8 @@ func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind
 			return nil, 0, nil
 		}
 		if err != nil {
-			return w.blocks, 0, err
+			w.discard()
+			return nil, 0, err
 		}
 		if !w.last {
 			failpoint.Hit("client/mid-body")
@@ -244,6 +245,22 @@ func (w *writer) request(b *openBlock, off uint64, crc *uint32, data []byte, com
 		req.Commit, req.BlockLength, req.BlockCrc32C = true, off+uint64(len(data)), *crc
 	}
 	return req
+}
+
+// discard gives back all blocks of a failed upload. It first commits the open block, in the background, because
+// datanodes free an uncommitted block only when its container closes, which any slow upload can delay.
+func (w *writer) discard() {
+	c, b := w.c, w.cur
+	c.release(w.blocks)
+	if b == nil || b.off == 0 {
+		return
+	}
+	w.cur = nil
+	c.wg.Go(func() {
+		closer := &writer{c: c, ctx: c.ctx, cur: b}
+		_, _ = closer.write(b, 0, true) // if the commit fails, the space is freed when the container closes
+		closer.abandon()
+	})
 }
 
 // abandon gives up the open block, if there is one. Datanodes forget a block that was never committed. A block that may
