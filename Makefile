@@ -26,7 +26,8 @@ PROCESSES = $(filter-out %/integration/sim %/integration/conformance,$(shell go 
 # These have no code but their tests, which check files: see the targets rules and analysis.
 CHECKS := $(MODULE)/internal/coderules $(MODULE)/release
 # All others are unit tests. The slowest start first, so that none is left alone at the end.
-SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g om om/raftnode s3g/frontend/withstore datanode/store om/state client standalone)
+SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g s3g/replication s3g/migrate/s3import s3g/minio/admin \
+  om om/raftnode s3g/frontend/withstore datanode/store om/state client standalone)
 UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list ./...))
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.
