@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,7 +110,7 @@ func (s *Service) Shutdown() error {
 	return errors.Join(err, s.Close())
 }
 
-// owesFinalPoint reports true unless om confirms that the store is a trial, or that another gateway runs the backup.
+// owesFinalPoint reports true unless the store is a trial, or another gateway continues the backup.
 func (s *Service) owesFinalPoint(ctx context.Context) bool {
 	if s.leased.Load() {
 		return true
@@ -119,9 +119,27 @@ func (s *Service) owesFinalPoint(ctx context.Context) bool {
 	if err == nil && state.GetRestore().GetPaused() {
 		return false
 	}
-	status, err := s.store.Client.Status(ctx)
-	running := func(j client.JobStatus) bool { return j.Job == client.BackupJob && j.Running }
-	return err != nil || !slices.ContainsFunc(status.Jobs, running) || s.leased.Load() // the lease may just have come
+	return !s.anotherContinues(ctx)
+}
+
+// anotherContinues waits until another gateway has confirmed that it continues the backup. That gateway's next restore
+// point will have all that this one has written. The first new heartbeat may have been under way already, so only the
+// second is proof. The result is false if this gateway gets the lease first, or ctx ends.
+func (s *Service) anotherContinues(ctx context.Context) bool {
+	const oldAndTwoNew = 3
+	seen := map[uint64]bool{}
+	for ok := true; ok && !s.leased.Load(); ok = ticks.Sleep(ctx, time.Second/2) {
+		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
+		for _, j := range status.Jobs {
+			if j.Job == client.BackupJob && j.Heartbeat != 0 {
+				seen[j.Heartbeat] = true
+			}
+		}
+		if len(seen) == oldAndTwoNew {
+			return true
+		}
+	}
+	return false
 }
 
 // Close stops the service. A round that is under way is given up.
@@ -250,6 +268,9 @@ func (s *Service) report() client.JobReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute}
+	if s.finishing.Err() == nil {
+		r.Heartbeat = rand.Uint64() | 1
+	}
 	var text []string
 	if w := s.writer.Load(); w != nil {
 		if text = append(text, "in "+w.at.String()); w.locked.Load() {

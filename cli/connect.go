@@ -133,7 +133,8 @@ func probe(ctx context.Context, oms []string) (string, error) {
 		Code: ozerr.Unavailable,
 		Message: fmt.Sprintf(
 			"no metadata server answers at %s; "+
-				"is it running? (\"ozone local run\" starts one, --om host:port names another)",
+				"is it running? (see \"systemctl status ozone\"; \"ozone local run\" starts a test store; "+
+				"--om host:port names another)",
 			strings.Join(oms, ", ")),
 		Err: errors.Join(failed...),
 	}

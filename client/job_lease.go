@@ -22,6 +22,7 @@ type JobReport struct {
 	LateAfter       time.Duration // the status warns when Complete is older
 	Waiting, Failed uint64        // items; the status warns if any have failed
 	Error           string        // the last one, if it still matters
+	Heartbeat       uint64        // differs in each report while the holder intends to continue; 0 while it stops
 }
 
 // JobStatus is the last report of a job.
@@ -134,7 +135,7 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 	short := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxReportText)], "?") }
 	op.Job, op.Holder, op.OwnProcess = l.job, l.holder, l.c.cfg.OwnsOM
 	op.Report = &ompb.JobReport{Title: r.Title, Text: short(r.Text), LateAfterNs: int64(r.LateAfter),
-		Waiting: r.Waiting, Failed: r.Failed, Error: short(r.Error)}
+		Waiting: r.Waiting, Failed: r.Failed, Error: short(r.Error), Heartbeat: r.Heartbeat}
 	if !r.Complete.IsZero() {
 		op.Report.AgeNs = new(int64(time.Since(r.Complete)))
 	}
@@ -151,7 +152,7 @@ func jobStatusFrom(j *ompb.JobStatus) JobStatus {
 	r := j.GetReport()
 	out := JobStatus{Job: j.Job, Running: j.Running, Late: j.Late, JobReport: JobReport{
 		Title: r.GetTitle(), Text: r.GetText(), LateAfter: time.Duration(r.GetLateAfterNs()),
-		Waiting: r.GetWaiting(), Failed: r.GetFailed(), Error: r.GetError(),
+		Waiting: r.GetWaiting(), Failed: r.GetFailed(), Error: r.GetError(), Heartbeat: r.GetHeartbeat(),
 	}}
 	if r != nil && r.AgeNs != nil {
 		out.Complete = time.Now().Add(-time.Duration(r.GetAgeNs()))

@@ -60,7 +60,8 @@ func (s *Server) jobStatus() []*ompb.JobStatus {
 	}
 	if needs := s.backupNeeds(); needs.GetContinuous() {
 		t.jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * leases.Period),
-			Error: `start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
+			Error: `no gateway has begun the backup yet; if this lasts, ` +
+				`start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
 	} else if needs != nil {
 		t.jobs.Forget(time.Now(), ompb.BackupJob)
 	}

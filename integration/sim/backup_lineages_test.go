@@ -123,6 +123,22 @@ func TestCleanStopMakesALastPoint(t *testing.T) {
 	})
 }
 
+// om still lists the dead gateway as the holder of the lease.
+func TestStoppingGatewayDoesNotRelyOnADeadOne(t *testing.T) {
+	testenv.Slow(t)
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		c.start("s3g2")
+		c.kill("s3g1")
+		want := objects{"last": c.store("last", 100)}
+		time.Sleep(5 * time.Second) // of the simulated clock; the lease ends during the stop
+		c.stop("s3g2")
+		at, points := v.points()
+		moved := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
+		moved.wantContents(moved.contents(), want)
+	})
+}
+
 // The last gateway stops before it has taken over the backup from the first.
 func TestLastGatewayMakesALastPoint(t *testing.T) {
 	testenv.Slow(t)
