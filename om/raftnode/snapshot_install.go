@@ -116,8 +116,11 @@ func (f *fsm) swap(next string) {
 // must not see any other snapshot, because it would delete the log after it, with acknowledged
 // entries. Leaders send none, but a goroutine for a removed member may still send one to the
 // node that replaced it.
+//
+// A crash during Restore can leave the table at the snapshot's index, while neither the checkpoint nor the log has that
+// entry. raft then needs the same snapshot again.
 func (s *snapshots) needed(index, term uint64) bool {
-	if index <= s.fsm.applied.get() {
+	if applied := s.fsm.applied.get(); index < applied || index <= min(applied, s.index()) {
 		return false
 	}
 	var l raft.Log
