@@ -74,7 +74,9 @@ func TestCheckReadsTheFilesOfFollowers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		flip("om2", "log/votes", 20)
+		if err := os.Remove(filepath.Join(g.configs["om2"].Dir, "log/votes")); err != nil {
+			t.Fatal(err)
+		}
 		flip("om3", "table/MANIFEST", 13)
 		g.wantFindings(true, "WARNING unchecked the files of om3", "NOTE damaged-file om2: the file of votes")
 		if !ended.Load() {

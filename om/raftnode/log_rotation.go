@@ -12,14 +12,14 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// finishRotation completes a rotation of the log that a crash or a full disk has interrupted. It must run before the
-// log is opened.
+// prepareTail verifies the end of the last segment, and completes a rotation of the log that a crash or a full disk has
+// interrupted. It must run before the log is opened.
 //
 // raft-wal seals a full segment in the same write as its last entries, and only later records the next segment in
 // its metadata. If the process exits in between, raft-wal 0.4.1 opens the sealed segment as the tail, and refuses
 // every append from then on. The sealed entries may have been acknowledged, so the segment cannot be cut back.
 // Instead, this records the next segment, whose file raft-wal creates when it finds it missing.
-func finishRotation(dir string, meta types.MetaStore) error {
+func prepareTail(dir string, meta types.MetaStore) error {
 	state, err := meta.Load(dir)
 	if err != nil || len(state.Segments) == 0 {
 		return err
@@ -28,7 +28,18 @@ func finishRotation(dir string, meta types.MetaStore) error {
 	if !tail.SealTime.IsZero() {
 		return nil
 	}
-	sealed, err := readSeal(dir, *tail)
+	recovered, err := segment.NewFiler(dir, fs.New()).RecoverTail(*tail)
+	if errors.Is(err, os.ErrNotExist) { // wal.Open creates the file
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer recovered.Close()
+	path := filepath.Join(dir, segment.FileName(*tail))
+	if err := checkNoLaterWrite(path, tail.BaseIndex, recovered.(*segment.Writer)); err != nil {
+		return err
+	}
+	sealed, err := readSeal(dir, *tail, recovered)
 	if err != nil || sealed == nil {
 		return err
 	}
@@ -41,19 +52,13 @@ func finishRotation(dir string, meta types.MetaStore) error {
 
 // readSeal returns info completed with the seal in the segment's file, which it syncs. It returns nil if the file has
 // no seal, or a torn one.
-func readSeal(dir string, info types.SegmentInfo) (*types.SegmentInfo, error) {
-	files := segment.NewFiler(dir, fs.New())
-	tail, err := files.RecoverTail(info)
-	if err != nil {
-		return nil, nil // wal.Open creates a missing file, and reports a damaged one
-	}
-	defer tail.Close()
+func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*types.SegmentInfo, error) {
 	sealed, indexStart, err := tail.Sealed()
 	if err != nil || !sealed || tail.LastIndex() == 0 {
 		return nil, err
 	}
 	info.SealTime, info.MaxIndex, info.IndexStart = time.Now(), tail.LastIndex(), indexStart
-	indexed, err := files.Open(info)
+	indexed, err := segment.NewFiler(dir, fs.New()).Open(info)
 	if err != nil {
 		return nil, err
 	}

@@ -58,10 +58,13 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 	meta := &metadb.BoltMetaDB{}
 	var w *wal.WAL
 	err := recoverFaults(func() (err error) {
-		if err := finishRotation(dir, meta); err != nil {
+		if err := prepareTail(dir, meta); err != nil {
 			return err
 		}
 		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segment))
+		if errors.Is(err, fs.ErrExist) {
+			return fmt.Errorf("%w: %s does not list every segment: %w", ErrDamaged, metadb.FileName, err)
+		}
 		return err
 	})
 	if err != nil {

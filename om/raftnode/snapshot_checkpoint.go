@@ -25,7 +25,7 @@ const (
 
 // checkpointLoop limits the replay after a crash. After CheckpointEntries entries, CheckpointRequests
 // requests, or CheckpointPeriod with any activity, it makes the table durable and
-// shortens the log.
+// shortens the log. Every second, it records how far the log has reached.
 func (n *Node) checkpointLoop() {
 	lastIndex, lastRequests, lastTime := n.fsm.applied.get(), n.fsm.requests.Load(), time.Now()
 	spoolDue := time.Now().Add(spoolKept)
@@ -38,6 +38,9 @@ func (n *Node) checkpointLoop() {
 			}
 		}
 		applied := n.fsm.applied.get()
+		if err := n.logs.recordReached(applied); err != nil {
+			n.log.Warn().Err(err).Msg("could not record the end of the raft log, will retry")
+		}
 		fresh := applied - min(lastIndex, applied)
 		requests := n.fsm.requests.Load()
 		many := fresh >= n.cfg.CheckpointEntries ||
@@ -117,7 +120,7 @@ type checkpoint struct {
 	// because some entries do not concern the table.
 	TableIndex uint64
 	// LogReaches is true if the log had the checkpoint's entry when the checkpoint was written. It is
-	// false for a received snapshot, and for checkpoints of versions without this field.
+	// false for a received snapshot.
 	LogReaches bool `json:",omitempty"`
 }
 
@@ -139,6 +142,14 @@ func (s *snapshots) setCheckpoint(m *checkpoint) error {
 	if s.checkpoint != nil && m.Meta.Index < s.checkpoint.Meta.Index {
 		return nil
 	}
+	if err := writeCheckpoint(filepath.Join(s.dir, checkpointFile), m); err != nil {
+		return fmt.Errorf("write checkpoint: %w", err)
+	}
+	s.use(m)
+	return nil
+}
+
+func writeCheckpoint(path string, m *checkpoint) error {
 	body, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -147,11 +158,7 @@ func (s *snapshots) setCheckpoint(m *checkpoint) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.ReplaceFile(filepath.Join(s.dir, checkpointFile), checked, atomicfile.Sync); err != nil {
-		return fmt.Errorf("write checkpoint: %w", err)
-	}
-	s.use(m)
-	return nil
+	return atomicfile.ReplaceFile(path, checked, atomicfile.Sync)
 }
 
 // readCheckpoint returns nil if there is no checkpoint yet.

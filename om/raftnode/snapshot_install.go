@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
-	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
@@ -67,8 +66,8 @@ func (k *sink) Cancel() error {
 }
 
 // Restore builds a table from a received snapshot, verifies it, replaces the old table and
-// then moves the checkpoint. A crash before the last step leaves the old checkpoint with a newer
-// table, which is harmless. The applied index changes at the end.
+// then moves the checkpoint. If the node crashes before the last step, its next start completes
+// the installation. The applied index changes at the end.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	next := f.dir + ".restore"
 	if err := os.RemoveAll(next); err != nil {
@@ -78,16 +77,13 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("import snapshot: %w", err)
 	}
-	if err := f.snaps.checkIncoming(index, term); err != nil {
-		return err
-	}
-	if err := f.snaps.installing(); err != nil {
+	if err := f.snaps.beginInstall(index, term); err != nil {
 		return err
 	}
 	failpoint.Hit("om/restore-before-swap")
 	f.swap(next)
 	failpoint.Hit("om/restore-after-swap")
-	if err := f.snaps.installed(); err != nil {
+	if err := f.snaps.finishInstall(index); err != nil {
 		return err
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
@@ -116,55 +112,47 @@ func (f *fsm) swap(next string) {
 // must not see any other snapshot, because it would delete the log after it, with acknowledged
 // entries. Leaders send none, but a goroutine for a removed member may still send one to the
 // node that replaced it.
-//
-// A crash during Restore can leave the table at the snapshot's index, while neither the checkpoint nor the log has that
-// entry. raft then needs the same snapshot again.
 func (s *snapshots) needed(index, term uint64) bool {
-	if applied := s.fsm.applied.get(); index < applied || index <= min(applied, s.index()) {
+	if index <= s.fsm.applied.get() {
 		return false
 	}
 	var l raft.Log
 	return s.logs.GetLog(index, &l) != nil || l.Term != term
 }
 
-// checkIncoming compares the metadata of a received snapshot with its content.
-func (s *snapshots) checkIncoming(index, term uint64) error {
+// beginInstall compares the metadata of a received snapshot with the index and term of its content. Then it durably
+// records the checkpoint that takes effect when the snapshot has replaced the table.
+func (s *snapshots) beginInstall(index, term uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.incoming == nil {
 		return errors.New("raftnode: restore without a received snapshot")
 	}
-	if m := s.incoming.meta; m.Index != index || m.Term != term {
+	m := s.incoming.meta
+	if m.Index != index || m.Term != term {
 		return fmt.Errorf(
 			"raftnode: the snapshot's metadata says entry %d of term %d, but its content is of entry %d of term %d",
 			m.Index, m.Term, index, term)
 	}
-	return nil
+	m.Size = 0
+	return writeCheckpoint(filepath.Join(s.dir, installingFile), &checkpoint{Meta: m, TableIndex: index})
 }
 
-// installing durably records that a received snapshot is about to replace the table.
-func (s *snapshots) installing() error {
-	return atomicfile.ReplaceFile(filepath.Join(s.dir, installingFile), nil, atomicfile.Sync)
-}
-
-func (s *snapshots) wasInstalling() (bool, error) {
-	_, err := os.Stat(filepath.Join(s.dir, installingFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// installed makes the received snapshot the checkpoint and deletes its file.
-func (s *snapshots) installed() error {
+// finishInstall ends the installation of a snapshot, if one has begun. applied is the index of the table. If the table
+// was replaced, the snapshot becomes the checkpoint. Otherwise the snapshot is discarded.
+func (s *snapshots) finishInstall(applied uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	in := s.incoming
-	s.incoming = nil
-	meta := in.meta
-	meta.Size = 0
-	if err := s.setCheckpoint(&checkpoint{Meta: meta, TableIndex: meta.Index}); err != nil {
+	path := filepath.Join(s.dir, installingFile)
+	m, err := readCheckpoint(path)
+	if err != nil || m == nil {
 		return err
 	}
-	return errors.Join(os.Remove(filepath.Join(s.dir, installingFile)), os.Remove(in.path))
+	if applied >= m.TableIndex {
+		if err := s.setCheckpoint(m); err != nil {
+			return err
+		}
+	}
+	s.incoming = nil
+	return errors.Join(os.Remove(path), os.RemoveAll(filepath.Join(s.dir, incomingFile)))
 }

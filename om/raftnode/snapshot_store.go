@@ -39,8 +39,7 @@ const (
 	checkpointFile = "marker.json"
 	spoolFile      = "spool.snap"
 	incomingFile   = "incoming.snap"
-	// installingFile exists while a received snapshot replaces the table. Only then may the
-	// table be ahead of log and checkpoint.
+	// installingFile holds the checkpoint of a received snapshot while that snapshot replaces the table.
 	installingFile = "installing"
 )
 

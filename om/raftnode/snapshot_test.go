@@ -70,7 +70,6 @@ func TestLogThatLostItsEnd(t *testing.T) {
 	for _, tt := range []struct {
 		last, checkpoint, newest uint64
 		purged                   bool // nothing is left in the log, because the checkpoint covers it
-		installing               bool
 		refused                  bool
 	}{
 		{last: 9, checkpoint: 5, newest: 9},
@@ -81,8 +80,6 @@ func TestLogThatLostItsEnd(t *testing.T) {
 		{last: 5, checkpoint: 5, newest: 5, purged: true},
 		{last: 5, checkpoint: 5, newest: 6, purged: true, refused: true},
 		{last: 4, checkpoint: 5, newest: 5, purged: true, refused: true},
-		{last: 8, checkpoint: 5, newest: 9, installing: true},
-		{last: 9, checkpoint: 5, newest: 9, installing: true}, // the process ended after writing the checkpoint
 	} {
 		dir := t.TempDir()
 		logs, err := openLogStore(filepath.Join(dir, "log"), 1<<20, func(err error) { t.Error(err) })
@@ -111,17 +108,9 @@ func TestLogThatLostItsEnd(t *testing.T) {
 		if err := s.setCheckpoint(m); err != nil {
 			t.Fatal(err)
 		}
-		if tt.installing {
-			if err := s.installing(); err != nil {
-				t.Fatal(err)
-			}
-		}
 		if err := s.check(tt.checkpoint, tt.newest); errors.Is(err, ErrCorruptLog) != tt.refused ||
 			!tt.refused && err != nil {
 			t.Errorf("%+v: %v", tt, err)
-		}
-		if left, err := s.wasInstalling(); err != nil || left != (tt.installing && tt.newest > tt.last) {
-			t.Errorf("%+v: the note of an installation is left: %t, %v", tt, left, err)
 		}
 		if err := logs.close(); err != nil {
 			t.Error(err)

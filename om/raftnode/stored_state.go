@@ -2,8 +2,6 @@ package raftnode
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -74,6 +72,9 @@ func (n *Node) readStateWithLastTerm() (m storedState, err error) {
 // is applied. So a log that ends earlier has lost entries, maybe acknowledged ones, and the
 // node must not vote.
 func (s *snapshots) check(applied, newest uint64) error {
+	if err := s.finishInstall(applied); err != nil {
+		return err
+	}
 	var m checkpoint
 	if s.checkpoint != nil {
 		m = *s.checkpoint
@@ -86,25 +87,26 @@ func (s *snapshots) check(applied, newest uint64) error {
 	if err != nil {
 		return err
 	}
-	installing, err := s.wasInstalling()
+	reached, err := s.logs.reached()
 	if err != nil {
 		return err
 	}
-	end := max(last, s.logs.purged)
-	if (newest > max(end, m.Meta.Index) && !installing) || (end < m.Meta.Index && m.LogReaches) {
-		return fmt.Errorf("%w: the log ends at entry %d, but the table has rows of entry %d "+
-			"and the checkpoint is at %d: the end of the log was lost; wipe this node and let it rejoin",
-			ErrCorruptLog, end, newest, m.Meta.Index)
+	end, reached := max(last, s.logs.purged), max(reached, newest)
+	if reached > max(end, m.Meta.Index) || (end < m.Meta.Index && m.LogReaches) {
+		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
+			ErrCorruptLog, end, max(reached, m.Meta.Index))
 	}
-	if installing && newest <= max(end, m.Meta.Index) { // the log has caught up
-		if err := os.Remove(filepath.Join(s.dir, installingFile)); err != nil {
-			return err
-		}
-	}
-	if last == 0 || last >= m.Meta.Index {
+	return s.dropReplacedLog(m.Meta, last)
+}
+
+// dropReplacedLog deletes a log that ends before the checkpoint, or has another entry at its index. Such a log remains
+// if the process exits after a snapshot was installed and before raft has deleted the older log.
+func (s *snapshots) dropReplacedLog(checkpoint raft.SnapshotMeta, last uint64) error {
+	var l raft.Log
+	conflicts := s.logs.GetLog(checkpoint.Index, &l) == nil && l.Term != checkpoint.Term
+	if last == 0 || (last >= checkpoint.Index && !conflicts) {
 		return nil
 	}
-	// The process exited after a snapshot was installed and before raft deleted the older log.
 	first, err := s.logs.FirstIndex()
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 // term, and raft-wal's own store has no checksum. So the file holds two copies, each with a
 // checksum. Both are written and synced, one after the other, before a vote is sent. If one
 // copy is torn, damaged or unreadable, the other one holds every vote that was sent. Without a good copy,
-// the node must not vote.
+// the node must not vote. The file also records how far the log has reached, see recordReached.
 type votes struct {
 	file voteFile
 	path string

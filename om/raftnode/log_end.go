@@ -1,0 +1,103 @@
+package raftnode
+
+// raft-wal ends the log at the first frame of the last segment that it cannot decode, because it takes every such frame
+// for a torn write. So a damaged or truncated segment would silently lose acknowledged entries. After a power failure,
+// the table lacks these entries too. This file provides the evidence that the log was longer.
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/hashicorp/raft-wal/segment"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+)
+
+const (
+	// reachedKey names the index in the file of votes that the log is known to have reached.
+	reachedKey = "LogReached"
+	// frameHeader is the size of the header of raft-wal's frames, and their alignment. The header has a type in its
+	// first byte, and the length of an entry or the checksum of a write in its last four bytes.
+	frameHeader = 8
+	// searchedBytes is how far checkNoLaterWrite looks beyond the end of the log. It is enough for several writes.
+	searchedBytes = 4 << 20
+)
+
+// recordReached durably records, outside the log, that the log has reached an index. The entry must be committed, so
+// that no leader deletes it again. A call costs two syncs if the index is new.
+func (s *logStore) recordReached(index uint64) error {
+	if recorded, err := s.reached(); err != nil || index <= recorded {
+		return err
+	}
+	return s.votes.SetUint64([]byte(reachedKey), index)
+}
+
+// reached returns the highest index that recordReached has recorded, or 0.
+func (s *logStore) reached() (uint64, error) { return s.votes.GetUint64([]byte(reachedKey)) }
+
+// checkNoLaterWrite returns ErrCorruptLog if the last segment has a complete write beyond the end that raft-wal has
+// found. It protects the entries that recordReached has not covered yet. base is the first index of the segment.
+//
+// Invariant: a write begins only after the previous write was synced. So a crash can leave only parts of the write
+// that begins with the next entry, and never a write that begins with a later entry.
+func checkNoLaterWrite(path string, base uint64, tail *segment.Writer) error {
+	rest, err := readBeyondEnd(path, tail)
+	if err != nil {
+		return err
+	}
+	next := max(tail.LastIndex()+1, base)
+	for ; len(rest) > frameHeader; rest = rest[frameHeader:] {
+		if rest[0] != segment.FrameEntry {
+			continue
+		}
+		if index, _ := binary.Uvarint(rest[frameHeader:]); index > next && isCompleteWrite(rest) {
+			return fmt.Errorf("%w: entry %d in %s is unreadable, but entry %d follows",
+				ErrCorruptLog, next, path, index)
+		}
+	}
+	return nil
+}
+
+// readBeyondEnd returns the bytes that follow the last entry of a segment. Earlier bytes must not be searched for
+// frames, because clients choose the content of entries.
+func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
+	var offset uint32
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if last := tail.LastIndex(); last > 0 {
+		if offset, err = tail.OffsetForFrame(last); err != nil {
+			return nil, fmt.Errorf("%w: %s ends at the deleted entry %d", ErrCorruptLog, path, last)
+		}
+	}
+	rest := make([]byte, searchedBytes)
+	n, err := file.ReadAt(rest, int64(offset))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if offset == 0 {
+		return rest[:n], nil
+	}
+	return rest[min(n, frameSize(rest)):n], nil
+}
+
+// isCompleteWrite reports whether b begins with frames that end in a commit frame with their checksum.
+func isCompleteWrite(b []byte) bool {
+	for at := 0; at+frameHeader <= len(b) && b[at] != segment.FrameInvalid; at += frameSize(b[at:]) {
+		if b[at] == segment.FrameCommit {
+			return crc32c.Sum(b[:at]) == binary.LittleEndian.Uint32(b[at+4:])
+		}
+	}
+	return false
+}
+
+// frameSize returns the size of the entry frame or index frame at the start of b, with its header and padding.
+func frameSize(b []byte) int {
+	length := int(binary.LittleEndian.Uint32(b[4:]))
+	return frameHeader + (length+frameHeader-1)/frameHeader*frameHeader
+}

@@ -1,0 +1,115 @@
+package raftnode
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+const smallSegment = 4 << 10
+
+// onlySegment returns the path and the content of the only segment of a log.
+func onlySegment(t *testing.T, dir string) (path string, content []byte) {
+	t.Helper()
+	paths, _ := filepath.Glob(filepath.Join(dir, "*.wal"))
+	if len(paths) != 1 {
+		t.Fatalf("the segments are %v", paths)
+	}
+	content, err := os.ReadFile(paths[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return paths[0], content
+}
+
+// readableEnd replaces the content of a segment, and returns the last index of the log if every entry is readable.
+func readableEnd(t *testing.T, path string, content []byte) (uint64, error) {
+	t.Helper()
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := openLogStore(filepath.Dir(path), smallSegment, func(err error) { t.Error(err) })
+	if err != nil {
+		return 0, err
+	}
+	last, err := s.LastIndex()
+	return last, errors.Join(err, s.verify(func() bool { return true }), s.close())
+}
+
+func TestDamageIsDistinguishedFromATornWrite(t *testing.T) {
+	testenv.WithoutRace(t)
+	dir := testenv.FastTempDir(t)
+	s, store := testLog(t, dir, smallSegment)
+	store(2, []byte("acknowledged"))
+	_, synced := onlySegment(t, dir)
+	if err := errors.Join(s.StoreLogs([]*raft.Log{{Index: 3}, {Index: 4}, {Index: 5}}), s.close()); err != nil {
+		t.Fatal(err)
+	}
+	path, whole := onlySegment(t, dir)
+	lastWrite := 0
+	for synced[lastWrite] == whole[lastWrite] {
+		lastWrite++
+	}
+	for at := range lastWrite {
+		for _, bit := range []byte{1, 2, 64} {
+			damaged := bytes.Clone(whole)
+			damaged[at] ^= bit
+			if last, err := readableEnd(t, path, damaged); err == nil && last != 5 {
+				t.Errorf("with bit %d of byte %d flipped, the log silently ends at entry %d", bit, at, last)
+			}
+		}
+	}
+	for at := lastWrite; at < len(bytes.TrimRight(whole, "\x00")); at += 8 {
+		torn := bytes.Clone(whole)
+		clear(torn[at : at+8])
+		if last, err := readableEnd(t, path, torn); err != nil || last < 2 {
+			t.Errorf("with a write that is torn at byte %d, the log ends at entry %d: %v", at, last, err)
+		}
+	}
+}
+
+func TestFramesInsideAnEntryAreNotTakenForAWrite(t *testing.T) {
+	other := t.TempDir()
+	_, store := testLog(t, other, smallSegment)
+	store(5, nil)
+	_, frames := onlySegment(t, other)
+	for padding := range 8 {
+		dir := testenv.FastTempDir(t)
+		s, store := testLog(t, dir, smallSegment)
+		store(1, append(make([]byte, padding), frames[:1000]...))
+		if err := s.close(); err != nil {
+			t.Fatal(err)
+		}
+		path, content := onlySegment(t, dir)
+		if last, err := readableEnd(t, path, content); err != nil || last != 1 {
+			t.Errorf("padding %d: the log ends at entry %d: %v", padding, last, err)
+		}
+	}
+}
+
+// A power failure takes the table back to an earlier state. Here the log has lost the same entries without a trace.
+func TestLogThatLostItsEndIsRefusedAfterAPowerFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, cfg := checkpointedNode(t)
+		defer closeNode(t, n)
+		cfg.Dir = testenv.FastTempDir(t)
+		copyDir(t, n.cfg.Dir, cfg.Dir)
+		mustPropose(t, n, createVolume("acknowledged"))
+		time.Sleep(2 * checkpointTick) // simulated time
+		votes, err := os.ReadFile(n.logs.votes.path)
+		if err := errors.Join(err, os.WriteFile(filepath.Join(cfg.Dir, "log", votesFile), votes, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(cfg); !errors.Is(err, ErrDamaged) {
+			t.Errorf("want a refused start, got %v", err)
+		}
+	})
+}
