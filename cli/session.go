@@ -154,8 +154,8 @@ func (s *Session) OnURI(parse func(string) (URI, error),
 func AddGlobalFlags(root *cobra.Command, s *Session) {
 	f := root.PersistentFlags()
 	f.SortFlags = false
-	f.StringVar(&s.om, "om", "", "address of om, `host[:port]`, instead of the configured one")
-	f.StringVar(&s.om, "scm", "", "the same as --om, because om has the duties of Ozone's SCM")
+	f.StringVar(&s.om, "om", "", "address of the metadata server, `host[:port]`, instead of the configured one")
+	f.StringVar(&s.om, "scm", "", "the same as --om, because the metadata server has the duties of Ozone's SCM")
 	_ = f.MarkHidden("scm") // fails only for an unknown flag
 	f.StringVar(&s.confPath, "conf", "", "configuration: `path` of an ozone-site.xml or of its directory")
 	f.StringVar(&s.confPath, "config", "", "Ozone's name of --conf")

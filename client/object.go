@@ -209,7 +209,7 @@ func (c *Client) deleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 		done = append(done, result)
 	}
 	if len(done) == 0 && len(keys) > 0 {
-		return nil, ozerr.New(ozerr.Internal, "om gave no result for %d keys to delete", len(keys))
+		return nil, ozerr.New(ozerr.Internal, "the metadata server gave no result for %d keys to delete", len(keys))
 	}
 	return done, nil
 }

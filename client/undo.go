@@ -233,7 +233,7 @@ func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 			errs = errs[:n]
 		}
 		if len(errs) == 0 {
-			return done, ozerr.New(ozerr.Unavailable, "om restored none of %d keys", len(op.Keys))
+			return done, ozerr.New(ozerr.Unavailable, "the metadata server restored none of %d keys", len(op.Keys))
 		}
 		done.Errs = append(done.Errs, errs...)
 	}

@@ -162,7 +162,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 }
 
 // errNoUsableLease also occurs if another writer has found a container closed while om was asked for blocks in it.
-var errNoUsableLease = ozerr.New(ozerr.Unavailable, "om grants no block that can be written")
+var errNoUsableLease = ozerr.New(ozerr.Unavailable, "the metadata server grants no block that can be written")
 
 func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFailedNodes bool) ([]lease, error) {
 	asked := time.Now()

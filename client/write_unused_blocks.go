@@ -76,7 +76,8 @@ func (c *Client) refused(blocks []*commonpb.Block, err error) error {
 		// container is fenced.
 	case ozerr.ContainerNotFound: // om was restored from an older backup, or has forgotten the empty container
 		c.leases.forget()
-		return ozerr.New(ozerr.Unavailable, "om no longer knows these blocks, send them again: %v", err)
+		return ozerr.New(ozerr.Unavailable,
+			"the metadata server no longer knows these blocks, send them again: %v", err)
 	default:
 		c.release(blocks)
 	}

@@ -33,5 +33,5 @@ func (p *rebuildProgress) pending() error {
 	if p.done {
 		return nil
 	}
-	return errors.New(cmp.Or(p.waitsFor, "the leader of the oms has not answered yet"))
+	return errors.New(cmp.Or(p.waitsFor, "the leader of the metadata servers has not answered yet"))
 }

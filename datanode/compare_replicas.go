@@ -42,7 +42,7 @@ type leadership struct {
 // comparisonRetry is the pause after an unanswered request.
 const comparisonRetry = time.Second
 
-var errIncomplete = errors.New("the replica lacks blocks that om lists")
+var errIncomplete = errors.New("the replica lacks blocks that the metadata server lists")
 
 func newComparison(s *Server) *comparison {
 	return &comparison{s: s, wake: make(chan struct{}, 1), due: true, incomplete: map[uint64]bool{}}
@@ -131,7 +131,7 @@ func (c *comparison) run(ctx context.Context) {
 		c.running = ctx.Err() != nil
 		c.mu.Unlock()
 		c.s.log.Info().Int("containers", len(reports)).
-			Dur("took", time.Since(start)).Msg("containers compared with om's list")
+			Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
 	}
 }
 
@@ -143,14 +143,14 @@ func (c *comparison) container(ctx context.Context, log store.LogID) {
 		switch {
 		case err == nil:
 			if lacks {
-				c.s.log.Error().Uint64("container", id).Msg("the replica lacks blocks that om lists")
+				c.s.log.Error().Uint64("container", id).Msg("the replica lacks blocks that the metadata server lists")
 			}
 			c.set(id, lacks)
 			return
 		case errors.Is(err, ozerr.ContainerNotFound):
 			return // at om or here; om compares the container reports
 		case ozerr.CodeOf(err) != ozerr.Unavailable:
-			c.s.log.Warn().Err(err).Uint64("container", id).Msg("replica not compared with om's list")
+			c.s.log.Warn().Err(err).Uint64("container", id).Msg("replica not compared with the metadata server's list")
 			return
 		}
 		ticks.Sleep(ctx, comparisonRetry)

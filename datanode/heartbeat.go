@@ -99,7 +99,7 @@ func (l *link) run(ctx context.Context) {
 		case err != nil:
 			wait, poked = backoff.Next(), nil
 			if l.alive.Swap(false) || wait == firstRetry {
-				l.s.log.Warn().Err(err).Msg("no answer from om that this datanode can use")
+				l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
 			}
 			l.s.compare.noResponse()
 		case again:
@@ -240,7 +240,7 @@ func (s *Server) space(disks []*dnpb.Disk) (capacity, used, remaining uint64) {
 // String returns om's address, if it has one.
 func (l *link) String() string {
 	if om, ok := l.om.(interface{ Addr() string }); ok {
-		return "the om at " + om.Addr()
+		return "the metadata server at " + om.Addr()
 	}
-	return "om"
+	return "the metadata server"
 }

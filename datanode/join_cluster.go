@@ -18,7 +18,7 @@ func (s *Server) cluster() string {
 
 // errForeignOM marks the response of an om that has other metadata than this datanode follows: addresses or
 // disks were mixed up, or om has lost its metadata, or it was recovered.
-var errForeignOM = errors.New("om ignored")
+var errForeignOM = errors.New("metadata server ignored")
 
 // checkOM returns errForeignOM unless this datanode follows the om that has sent the response. A new datanode follows
 // the first om that answers. Others change only to a later recovery of their cluster, and only if an operator says so.

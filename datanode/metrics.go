@@ -52,7 +52,7 @@ func newMetrics(s *Server) *metrics {
 		group: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: ns, Name: "sync_commits",
 			Help: "Block commits that one fdatasync served.", Buckets: prometheus.ExponentialBuckets(1, 2, 9)}),
 		orders: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: ns, Name: "orders_total",
-			Help: "Orders of om by result code."}, []string{"code"}),
+			Help: "Orders of the metadata server by result code."}, []string{"code"}),
 		checks: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: ns, Name: "disk_checks_total",
 			Help: "Checks of disks by data directory and result, ok or failed."}, []string{"dir", "result"}),
 	}

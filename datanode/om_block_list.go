@@ -27,11 +27,11 @@ func listBlocksAtOM(ctx context.Context, leader client.Submitter, id, after uint
 	list := &ompb.ListContainerBlocks{Container: id, AfterLocal: after, Limit: limit}
 	resp, err := leader.Submit(ctx, ompb.New(list))
 	if err != nil {
-		return nil, ozerr.Wrap(ozerr.Unavailable, err, "asking om for the blocks of container %d", id)
+		return nil, ozerr.Wrap(ozerr.Unavailable, err, "asking the metadata server for the blocks of container %d", id)
 	}
 	page := resp.GetContainerBlocks()
 	if page == nil || (page.GetTruncated() && len(page.GetBlocks()) == 0) {
-		return nil, ozerr.New(ozerr.Internal, "invalid block list of container %d from om", id)
+		return nil, ozerr.New(ozerr.Internal, "invalid block list of container %d from the metadata server", id)
 	}
 	return page, nil
 }

@@ -100,7 +100,7 @@ func (s *Server) keepOMState(ctx context.Context) {
 			continue
 		}
 		if err := s.saveOMState(); err != nil {
-			s.log.Warn().Err(err).Msg("could not write how far om's metadata has got, will retry")
+			s.log.Warn().Err(err).Msg("could not write how far the metadata has got, will retry")
 			s.set.NoteError(err)
 			continue
 		}
@@ -130,7 +130,7 @@ func (s *Server) followRecovery(recovery uint64) error {
 	}
 	next := omState{recovery: recovery}
 	if err := s.onAnyDisk(func(dir string) error { return next.write(s.id, dir) }); err != nil {
-		return fmt.Errorf("recording the recovery of om's metadata: %w", err)
+		return fmt.Errorf("recording the recovery of the metadata: %w", err)
 	}
 	s.latest.mu.Lock()
 	defer s.latest.mu.Unlock()

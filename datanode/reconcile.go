@@ -34,7 +34,8 @@ const (
 // reconcile carries out a ReconcileContainer order.
 func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) error {
 	if o.s.cfg.Leader == nil || o.s.cfg.Nodes == nil {
-		return ozerr.New(ozerr.NotSupported, "repairing a container needs connections to om and datanodes")
+		return ozerr.New(ozerr.NotSupported,
+			"repairing a container needs connections to the metadata server and datanodes")
 	}
 	log := logOf(what)
 	if !log.Shard.Valid() {

@@ -43,7 +43,8 @@ func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error
 // beforeRemoval asks om what a container consists of now.
 func (o *orders) beforeRemoval(ctx context.Context, container uint64) (*ompb.ContainerInfo, error) {
 	if o.s.cfg.Leader == nil {
-		return nil, ozerr.New(ozerr.NotSupported, "removing container %d needs a connection to om", container)
+		return nil, ozerr.New(ozerr.NotSupported,
+			"removing container %d needs a connection to the metadata server", container)
 	}
 	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, 0, 1)
 	return page.GetContainer(), err

@@ -99,7 +99,7 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 		if rest = max(pause/2, (backupShare-1)*time.Since(start)); path == "" {
 			rest = min(rest, longestBackOff)
 		} else {
-			s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied om's metadata")
+			s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied the metadata")
 			signal(copied)
 		}
 	}
@@ -131,7 +131,7 @@ func (s *Server) verifyBackup() error {
 		return nil
 	}
 	if err = chain.Verify(); err != nil {
-		s.log.Error().Err(err).Msg("this datanode's backup of om's metadata is damaged, so it copies a new one")
+		s.log.Error().Err(err).Msg("this datanode's backup of the metadata is damaged, so it copies a new one")
 	}
 	return err
 }
@@ -140,7 +140,7 @@ func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error)
 	if err == nil {
 		s.backup.set(time.Now(), pause)
 	} else if ctx.Err() == nil {
-		s.log.Warn().Err(err).Msg("copy om's metadata to this datanode, will retry")
+		s.log.Warn().Err(err).Msg("copy the metadata to this datanode, will retry")
 		s.set.NoteError(err)
 	}
 }
@@ -215,7 +215,7 @@ func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *o
 		}
 		failed = errors.Join(failed, err)
 	}
-	return "", ombackup.Header{}, cmp.Or(failed, errors.New("no om answers"))
+	return "", ombackup.Header{}, cmp.Or(failed, errors.New("no metadata server answers"))
 }
 
 // backupsDir returns the folder for backups on the first disk that works and has room, "" if there is none.

@@ -45,7 +45,7 @@ func TestOneOMBecomesThree(t *testing.T) {
 
 	for _, om := range c.OMs[1:] {
 		check(t, om.Start())
-		waitLog(t, om, "is configured to be the only om")
+		waitLog(t, om, "is configured to be the only metadata server")
 	}
 	mustPut(t, s3, "/grown/still-alone", body)
 	check(t, first.Stop())

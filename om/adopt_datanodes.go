@@ -36,7 +36,7 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 	}
 	if others := s.member.OfOtherRecoveries(ctx); len(others) > 0 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "other metadata of this cluster is in use at %s. If that is the "+
-			"right one, start %s with an empty directory instead. Otherwise stop those oms, and try again",
+			"right one, start %s with an empty directory instead. Otherwise stop those metadata servers, and try again",
 			strings.Join(others, ", "), s.cfg.ID)
 	}
 	candidates := s.foreign.ofCluster(t.identity.Cluster)
@@ -87,8 +87,10 @@ func (s *Server) checkAdoptable(hb *dnpb.Heartbeat) error {
 	case hb.Recovery > s.node.Identity().Recovery:
 		return s.supersede(hb)
 	case led > 0 && led < min(s.cfg.Placement.StaleAfter, time.Since(s.opened)-time.Second):
-		return ozerr.New(ozerr.InvalidRequest, "datanode %s still follows another leader, so the other oms have lost "+
-			"nothing. Start %s with an empty directory instead, or stop the other oms and try again", name, s.cfg.ID)
+		return ozerr.New(ozerr.InvalidRequest,
+			"datanode %s still follows another leader, so the other metadata servers have lost "+
+				"nothing. Start %s with an empty directory instead, or stop the other metadata servers and try again",
+			name, s.cfg.ID)
 	}
 	return nil
 }

@@ -211,7 +211,7 @@ func leaderService(oms []membership.Standing) safety.Service {
 		}
 	}
 	return safety.Service{Group: safety.Group{Copies: safety.GoodCopies(roomy), Need: 1},
-		Outage: "No om with room on its disk would be left, so changes would fail."}
+		Outage: "No metadata server with room on its disk would be left, so changes would fail."}
 }
 
 // countOMs adds the oms to a census. A committed entry may be on only a bare majority of the oms, so a
@@ -224,7 +224,7 @@ func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, log
 		place := m.Info.GetPlace()
 		node := &commonpb.Node{Host: place.GetHostname(), Address: address}
 		s.racks.Locate(node)
-		server := safety.Server{ID: "om " + m.ID, Kind: safety.OM, Title: "om " + m.ID,
+		server := safety.Server{ID: "om " + m.ID, Kind: safety.OM, Title: "metadata server " + m.ID,
 			Names: []string{m.ID, address, host, node.Host}, BootID: cmp.Or(m.Info.GetBootId(), node.Host),
 			Machine: m.Machine, Rack: knownRack(node)}
 		if place != nil {

@@ -16,7 +16,8 @@ func (s *Server) checkNodeChange(req *ompb.Request) error {
 		switch ompb.NodeState(op.SetNodeState.OpState) {
 		case ompb.Decommissioned, ompb.InMaintenance:
 			return ozerr.New(ozerr.InvalidArgument,
-				"%s cannot be set: om sets it when DECOMMISSIONING or ENTERING_MAINTENANCE has finished",
+				"%s cannot be set: "+
+					"the metadata server sets it when DECOMMISSIONING or ENTERING_MAINTENANCE has finished",
 				op.SetNodeState.OpState)
 		}
 	case *ompb.Request_ForgetNode:

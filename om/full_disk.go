@@ -95,9 +95,9 @@ func (d *space) room(peers bool) error {
 	case !d.low:
 		return nil
 	case peers && (d.handed.IsZero() || time.Since(d.handed) < requestTimeout):
-		return ozerr.New(ozerr.Unavailable, "om's disk is full, another om is to lead")
+		return ozerr.New(ozerr.Unavailable, "the metadata disk is full, another metadata server is to lead")
 	}
-	return ozerr.New(ozerr.DiskFull, "om's disk has only %d bytes left: give it room", d.free)
+	return ozerr.New(ozerr.DiskFull, "the metadata disk has only %d bytes left: give it room", d.free)
 }
 
 func (d *space) figures() (capacity, free uint64, low bool) {
@@ -161,15 +161,15 @@ func (s *Server) watchSpace() {
 func (s *Server) measureSpace() {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
-		s.log.Warn().Err(err).Msg("space of om's disk")
+		s.log.Warn().Err(err).Msg("space of the metadata disk")
 		return
 	}
 	changed, low := s.space.look(capacity, free)
 	switch {
 	case changed && low:
-		s.log.Error().Uint64("free", free).Msg("om's disk is full: nothing new is taken until there is room")
+		s.log.Error().Uint64("free", free).Msg("the metadata disk is full: nothing new is taken until there is room")
 	case changed:
-		s.log.Info().Uint64("free", free).Msg("om's disk has room again")
+		s.log.Info().Uint64("free", free).Msg("the metadata disk has room again")
 	}
 }
 
@@ -240,7 +240,7 @@ func (s *Server) roomForFork(fork *ompb.ForkBucket) error {
 	}
 	rows, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
 	if spare, _ := s.space.spare(); err == nil && rows > spare/forkRowBytes {
-		return ozerr.New(ozerr.DiskFull, "om's disk has no room for the keys of another fork of this bucket")
+		return ozerr.New(ozerr.DiskFull, "the metadata disk has no room for the keys of another fork of this bucket")
 	}
 	return err
 }

@@ -78,16 +78,17 @@ func (g gauges) machine() {
 			dirs, _ := raftnode.DamagedDirs(g.cfg.Dir) // fails only for a bad pattern
 			return float64(len(dirs))
 		})
-	g.add("disk_free_bytes", "Free space of the disk with om's state.", nil, func() float64 {
+	g.add("disk_free_bytes", "Free space of the disk with the metadata.", nil, func() float64 {
 		_, free, _ := g.space.figures()
 		return float64(free)
 	})
 	g.flag("disk_full", "1 while that is below the reserve and nothing new is taken.",
 		func() bool { _, _, low := g.space.figures(); return low })
 	g.add("clock_offset_seconds",
-		"How far this om's clock is ahead of most others; 0 while the difference is below mini.om.clock.max.offset.",
+		"How far this metadata server's clock is ahead of most others; "+
+			"0 while the difference is below mini.om.clock.max.offset.",
 		nil, func() float64 { return g.member.Clocks.Status().Offset.Seconds() })
-	g.flag("clock_good", "0 while this om's clock is wrong or has jumped, and nothing is deleted by date.",
+	g.flag("clock_good", "0 while this metadata server's clock is wrong or has jumped, and nothing is deleted by date.",
 		g.member.Clocks.Good)
 	g.flag("leader", "1 on the leader.", g.member.Leads)
 }
@@ -123,7 +124,8 @@ func (g gauges) redundancy() {
 	g.ofLeader("missing_objects",
 		"Objects with a block that no reachable datanode has, at most 100,000 are counted (leader).",
 		nil, func(t *leaderState) int { return t.repair.MissingObjectCount() })
-	g.ofLeader("unknown_containers", "Containers that datanodes report and om does not know (leader).", nil,
+	g.ofLeader("unknown_containers",
+		"Containers that datanodes report and the metadata server does not know (leader).", nil,
 		func(t *leaderState) int { return t.repair.UnknownContainers() })
 	g.ofLeader("replication_orders", "Copies, repairs and removals of replicas under way (leader).", nil,
 		func(t *leaderState) int {

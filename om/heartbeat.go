@@ -128,7 +128,7 @@ func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heart
 	case stranger && hb.Acknowledged > s.node.Applied(): // up to there, it may have followed this om under another id
 		s.foreign.add(hb)
 		return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
-			"metadata: correct the addresses of om, or empty its directories to use it here")
+			"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
 	case !stranger && hb.Acknowledged > t.began:
 		if err := s.node.ReadIndex(ctx); err != nil {
 			return err

@@ -44,7 +44,7 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 			return nil
 		})
 		if ctx.Err() != nil || s.node.Failed() { // the next om begins again
-			report, err = nil, ozerr.New(ozerr.Unavailable, "om has stopped during the check")
+			report, err = nil, ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
 		}
 		r.End(report, err)
 		return s.replaceWrongRows(ctx, report)

@@ -47,7 +47,8 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	}
 	switch op := req.Op.(type) {
 	case nil:
-		return nil, ozerr.New(ozerr.InvalidRequest, "a request without an operation (or one this om does not know)")
+		return nil, ozerr.New(ozerr.InvalidRequest,
+			"a request without an operation (or one this metadata server does not know)")
 	case *ompb.Request_GetRoles:
 		return s.roles(ctx)
 	case *ompb.Request_GetGroup:
@@ -97,22 +98,22 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 		return s.write(ctx, s.sealTarget(req))
 	case *ompb.Request_CreateSnapshot:
 		if op.CreateSnapshot.Schedule != "" {
-			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself takes scheduled snapshots")
+			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself takes scheduled snapshots")
 		}
 	case *ompb.Request_SetBucket:
 		if op.SetBucket.GetNoObjectLock() {
-			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself turns off object lock")
+			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself turns off object lock")
 		}
 	case *ompb.Request_UndoSettings, *ompb.Request_ReleaseLocks:
 		return s.takeBack(ctx, req)
 	case *ompb.Request_SetUser:
 		if op.SetUser.SealedSecret != nil {
-			return nil, ozerr.New(ozerr.PermissionDenied, "only om itself sets sealed secrets")
+			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself sets sealed secrets")
 		}
 	}
 	switch req.Operation().GetKind() {
 	case ompb.Operation_INTERNAL:
-		return nil, ozerr.New(ozerr.PermissionDenied, "only om itself may send this request")
+		return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself may send this request")
 	case ompb.Operation_READ:
 		s.clientRequests.Add(1)
 		return s.read(ctx, req)
@@ -122,7 +123,7 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 	case ompb.Operation_LEADER:
 		return s.lead(ctx, req)
 	}
-	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this om")
+	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this metadata server")
 }
 
 // lead answers a request from the leader's memory.
@@ -177,7 +178,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_ListenEvents:
 		return s.listenEvents(ctx, op.ListenEvents)
 	}
-	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this om")
+	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this metadata server")
 }
 
 // write proposes a change.

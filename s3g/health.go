@@ -21,7 +21,7 @@ type health struct {
 }
 
 func startingHealth() *health {
-	return &health{err: errors.New("om has not responded yet"), starting: true}
+	return &health{err: errors.New("the metadata server has not responded yet"), starting: true}
 }
 
 // check asks the store for a bucket and records whether it responds.

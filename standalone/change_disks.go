@@ -175,7 +175,8 @@ func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
 			err = s.c.client.ForgetNode(ctx, n.ID)
 		}
 		if err != nil {
-			s.c.opts.Log.Debug().Err(err).Str("node", n.ID).Msg("om still has the datanode of a former disk")
+			s.c.opts.Log.Debug().Err(err).Str("node", n.ID).
+				Msg("the metadata server still has the datanode of a former disk")
 		}
 	}
 }

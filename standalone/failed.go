@@ -18,7 +18,7 @@ func (c *Cluster) fail(err error) {
 // anything after a failed write. While om opens it returns at once, so that om.Open can
 // return the error.
 func (c *Cluster) omFailed(err error) {
-	c.fail(fmt.Errorf("om can't go on: %w", err))
+	c.fail(fmt.Errorf("the metadata server can't go on: %w", err))
 	if c.omRuns.Load() {
 		<-c.ending
 	}

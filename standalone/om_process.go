@@ -108,7 +108,7 @@ func (p *omProcess) keepRunning(ctx context.Context, started chan<- error) {
 			return
 		}
 		pause = min(time.Second<<min(failures, 10)/8, longestPause)
-		p.log.Error().Err(err).Str("folder", place.dir).Dur("again_in", pause).Msg("om has failed")
+		p.log.Error().Err(err).Str("folder", place.dir).Dur("again_in", pause).Msg("the metadata server has failed")
 	}
 }
 
@@ -309,5 +309,5 @@ func (o *omOutput) Write(p []byte) (int, error) {
 
 func (o *omOutput) explain(exit error) error {
 	_, _ = o.Write([]byte("\n")) // ends the last line; never fails
-	return fmt.Errorf("%w: %s", cmp.Or(exit, errors.New("om has stopped")), cmp.Or(o.panic, o.last))
+	return fmt.Errorf("%w: %s", cmp.Or(exit, errors.New("the metadata server has stopped")), cmp.Or(o.panic, o.last))
 }

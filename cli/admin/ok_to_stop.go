@@ -21,11 +21,11 @@ const okToStopHelp = `Say whether servers, disks or machines may be stopped toge
 if all objects could still be read and new ones stored, even if what you name never came back.
 
 A name is one of these:
-  an om        its id or address
-  a datanode   its id or address
-  a gateway    its host name and port
-  a machine    its host name or mini.machine.name, for all servers on it
-  a disk       /PATH, or HOST:/PATH in a cluster
+  a metadata server   its id or address
+  a datanode          its id or address
+  a gateway           its host name and port
+  a machine           its host name or mini.machine.name, for all servers on it
+  a disk              /PATH, or HOST:/PATH in a cluster
 
 The answer lists the servers that it is about. It reserves nothing, so stop them at once, and
 ask again before you stop anything else.

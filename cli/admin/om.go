@@ -46,7 +46,8 @@ func newSCMAdminCommand(s *cli.Session) *cobra.Command {
 // fails with another one.
 func addServiceID(s *cli.Session, cmd *cobra.Command) {
 	var id string
-	cmd.Flags().StringVar(&id, "service-id", "", "the `service` of the oms, which must be the configured one")
+	cmd.Flags().StringVar(&id, "service-id", "",
+		"the `service` of the metadata servers, which must be the configured one")
 	cmd.Flags().StringVar(&id, "id", "", "the same")
 	_ = cmd.Flags().MarkHidden("id") // fails only for an unknown flag
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -92,7 +93,7 @@ Requests do not fail, because clients follow the leader.
 		},
 	}
 	cmd.Flags().StringVarP(&node, "newLeaderId", "n", "", "`id` of the new leader")
-	cmd.Flags().BoolVarP(&anyNode, "random", "r", false, "any om that can lead")
+	cmd.Flags().BoolVarP(&anyNode, "random", "r", false, "any metadata server that can lead")
 	addServiceID(s, cmd)
 	return cmd
 }
@@ -111,8 +112,8 @@ it join again, empty its directory.
 			return runOMDecommission(ctx, s, node, host, c)
 		}),
 	}
-	cmd.Flags().StringVar(&node, "nodeid", "", "`id` of the om")
-	cmd.Flags().StringVar(&host, "hostname", "", "`host` of the om; the command fails if it differs")
+	cmd.Flags().StringVar(&node, "nodeid", "", "`id` of the metadata server")
+	cmd.Flags().StringVar(&host, "hostname", "", "`host` of the metadata server; the command fails if it differs")
 	addServiceID(s, cmd)
 	return cmd
 }

@@ -37,7 +37,7 @@ on, they no longer obey metadata servers with the metadata from before the recov
 		},
 	}
 	cmd.Flags().BoolVar(&op.WithoutDatanodes, "without-datanodes", false,
-		"serve clients although no datanode reports, until om is restarted")
+		"serve clients although no datanode reports, until the metadata server is restarted")
 	return cmd
 }
 

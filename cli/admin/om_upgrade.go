@@ -39,7 +39,8 @@ complete.
 				func(ctx context.Context, c cli.Cluster) error { return runOMStatus(ctx, s, c) })
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "first wait until the oms support all features of this program")
+	cmd.Flags().BoolVar(&wait, "wait", false,
+		"first wait until the metadata servers support all features of this program")
 	return cmd
 }
 

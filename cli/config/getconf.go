@@ -36,7 +36,7 @@ ozone-site.xml (--conf, OZONE_CONF_DIR), an environment variable OZONE-SITE.XML_
   ozone getconf --set-only
   ozone getconf ozone.om.address ozone.s3g.http-address
   ozone getconf -confKey ozone.om.address      the bare value, for scripts
-  ozone getconf -ozonemanagers                 the hosts of the oms`,
+  ozone getconf -ozonemanagers                 the hosts of the metadata servers`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, err := s.Config()
 			if err != nil {
@@ -50,8 +50,8 @@ ozone-site.xml (--conf, OZONE_CONF_DIR), an environment variable OZONE-SITE.XML_
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.key, "confKey", "", "print the bare value of this `key`")
-	f.BoolVar(&o.oms, "ozonemanagers", false, "print the hosts of the configured oms")
-	f.BoolVar(&o.oms, "storagecontainermanagers", false, "the same: om has the duties of SCM")
+	f.BoolVar(&o.oms, "ozonemanagers", false, "print the hosts of the configured metadata servers")
+	f.BoolVar(&o.oms, "storagecontainermanagers", false, "the same: the metadata server has the duties of SCM")
 	f.BoolVar(&o.only, "set-only", false, "show only keys that are set")
 	f.BoolVar(&o.asJSON, "json", false, "print a JSON array")
 	return cmd

@@ -27,9 +27,10 @@ func newOMCommand(s *cli.Session) *cobra.Command {
 	}
 	return &cobra.Command{
 		Use:   "om <directory or backup> <table>",
-		Short: "Show a table of om's metadata",
-		Long: `Show the rows of a table of om's metadata, one on each line. The metadata is that of a stopped om
-(ozone.om.db.dirs), or a backup: "ozone admin om backup" makes one while om is running.
+		Short: "Show a table of the metadata",
+		Long: `Show the rows of a table of the metadata, one on each line. The metadata is that of a stopped
+metadata server (ozone.om.db.dirs), or a backup: "ozone admin om backup" makes one while the
+metadata server is running.
 
 The tables are ` + strings.Join(names, ", ") + `.
 

@@ -19,9 +19,9 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		`Generate load and measure it. A generator repeats one operation from several threads and
 reports the latencies.
 
-  ozone freon ockg -n 10000 -t 32 -s 4KB             keys through om and datanodes
+  ozone freon ockg -n 10000 -t 32 -s 4KB             keys through the metadata server and datanodes
   ozone freon s3kg -n 10000 -t 32 --size 4096        keys through the S3 gateway
-  ozone freon ommg --operation CREATE_KEY -n 10000   only om
+  ozone freon ommg --operation CREATE_KEY -n 10000   only the metadata server
   ozone freon ockg -n 1000 -p run1 && ozone freon ockv -n 1000 -p run1   write, then verify`,
 		newKeyWriterCommand(s), newKeyVerifierCommand(s), newKeyRemoverCommand(s), newMetadataLoadCommand(s),
 		newS3BucketLoadCommand(s), newS3KeyLoadCommand(s), newRandomKeysCommand(s))

@@ -56,8 +56,8 @@ func newKeyWriterCommand(s *cli.Session) *cobra.Command {
 	var size int64
 	cmd := &cobra.Command{
 		Use: "ockg", Aliases: []string{"ozone-client-key-generator"},
-		Short: "Write keys through the client: om and datanodes",
-		Long: `Write keys prefix/0, prefix/1, … through the client, as the shell does: om and
+		Short: "Write keys through the client: the metadata server and datanodes",
+		Long: `Write keys prefix/0, prefix/1, … through the client, as the shell does: the metadata server and
 datanodes, without the S3 gateway.
 
   ozone freon ockg -n 10000 -t 32 -s 4KB

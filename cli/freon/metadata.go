@@ -24,8 +24,8 @@ func newMetadataLoadCommand(s *cli.Session) *cobra.Command {
 	var operation string
 	cmd := &cobra.Command{
 		Use: "ommg", Aliases: []string{"om-metadata-generator"},
-		Short: "Repeat one operation on om, without datanodes",
-		Long: `Repeat one operation on om, without datanodes and gateways.
+		Short: "Repeat one operation on the metadata server, without datanodes",
+		Long: `Repeat one operation on the metadata server, without datanodes and gateways.
 
   CREATE_KEY   create an empty key, or with --size one whose bytes go to datanodes
   READ_KEY     look up a key made by CREATE_KEY with the same prefix

@@ -19,8 +19,8 @@ import (
 
 const long = `Work with keys as "hadoop fs" does with files. Paths are of the form
 
-  /vol1/bucket1/dir/file                      at the configured om
-  ofs://om.example.com/vol1/bucket1/dir/file  at that om
+  /vol1/bucket1/dir/file                      at the configured metadata server
+  ofs://om.example.com/vol1/bucket1/dir/file  at that metadata server
   o3fs://bucket1.vol1/dir/file                in one bucket
 
   ozone fs -mkdir -p /vol1/bucket1/logs

@@ -40,10 +40,10 @@ func newLocalRunCommand(s *cli.Session) *cobra.Command {
 	o := localOptions{Options: standalone.Options{DataDir: defaultDataDir(s.Home)}}
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run om, datanodes and the S3 gateway in this process",
-		Long: `Run om, datanodes and the S3 gateway in this process until Ctrl-C. These are the servers of
-a real cluster, with the same durability. The data remains in the data directory, and the
-next start uses it again.
+		Short: "Run the metadata server, datanodes and the S3 gateway in this process",
+		Long: `Run the metadata server, datanodes and the S3 gateway in this process until Ctrl-C. These are
+the servers of a real cluster, with the same durability. The data remains in the data directory,
+and the next start uses it again.
 
   ozone local run
   ozone local run --ephemeral --s3g-port 0 --om-port 0
@@ -74,7 +74,8 @@ it is secure: requests must be signed with a secret from "ozone s3 getsecret".`,
 	f.IntVar(&o.Replication, "replication", 0,
 		"copies of each block, `1|3` (default: 3 with three or more datanodes, else 1)")
 	f.IntVar(&o.S3Port, "s3g-port", 9878, "`port` of the S3 endpoint; 0 picks one")
-	f.IntVar(&o.OMPort, "om-port", 9862, "`port` of om, where the other commands find the cluster; 0 picks one")
+	f.IntVar(&o.OMPort, "om-port", 9862,
+		"`port` of the metadata server, where the other commands find the cluster; 0 picks one")
 	f.StringVar(&o.Host, "host", "127.0.0.1", "`address` to listen on; 0.0.0.0 lets other machines in")
 	f.StringVar(&o.logLevel, "log-level", "error",
 		"least severe `level` to log on standard error: debug, info, warn or error")

@@ -14,7 +14,7 @@ import (
 // newOMCommand returns the command that OMProcess runs.
 func newOMCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
-		Use: "om", Short: "Run the om of a store with several disks", Hidden: true, Args: cobra.NoArgs,
+		Use: "om", Short: "Run the metadata server of a store with several disks", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if code := standalone.RunOM(s.Vars, s.Out, s.Err); code != daemon.ExitOK {
 				return cli.ExitCode(code)

@@ -41,9 +41,10 @@ Look after it:
   ozone undo photos                   bring back deleted or overwritten objects
   ozone sh bucket path s3://photos    show the volume of an S3 bucket
 
-Every command connects to om at the configured address (ozone.om.address), or else to the store
-that runs on this machine, or else to localhost:9862. The exit code is 0 for success, 2 for
-wrong usage, and 255 for a command that failed; then stderr has one line, "CODE message".`
+Every command connects to the metadata server at the configured address (ozone.om.address), or
+else to the store that runs on this machine, or else to localhost:9862. The exit code is 0 for
+success, 2 for wrong usage, and 255 for a command that failed; then stderr has one line, "CODE
+message".`
 
 // Groups of the top-level commands, in the order help shows them.
 const (

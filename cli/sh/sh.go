@@ -11,11 +11,11 @@ const shellLong = `Work with volumes, buckets and keys.
 
 A volume holds buckets, a bucket holds keys. They are named by URIs:
 
-  vol1/bucket1/dir/key                   at the configured om
+  vol1/bucket1/dir/key                   at the configured metadata server
   /vol1/bucket1/dir/key                  the same
   o3:///vol1/bucket1/dir/key             the same
-  o3://host:9862/vol1/bucket1/dir/key    at that om
-  o3://host/vol1/bucket1/dir/key         at that om, on the default port
+  o3://host:9862/vol1/bucket1/dir/key    at that metadata server
+  o3://host/vol1/bucket1/dir/key         at that metadata server, on the default port
 
 Everything after the bucket is the key; "?", "#" and "%" have no special meaning.
 

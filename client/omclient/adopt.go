@@ -28,8 +28,8 @@ func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*
 		}
 	}
 	if leader == nil {
-		none := ozerr.New(ozerr.InvalidRequest, "no om with recovered or restored metadata leads: "+
-			"start that om first, and check that its address is configured (--om host:port names one)")
+		none := ozerr.New(ozerr.InvalidRequest, "no metadata server with recovered or restored metadata leads: "+
+			"start that metadata server first, and check that its address is configured (--om host:port names one)")
 		return nil, cmp.Or(refusal, error(none))
 	}
 	var resp ompb.Response

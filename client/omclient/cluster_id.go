@@ -54,7 +54,7 @@ func (c *Client) Cluster(ctx context.Context) (string, error) {
 // findCluster asks the oms for their cluster. Concurrent callers wait for one response.
 func (c *Client) findCluster(ctx context.Context) (string, error) {
 	if c.choosing.LockContext(ctx) != nil {
-		return "", ozerr.Ended(ctx, "finding the cluster of the oms")
+		return "", ozerr.Ended(ctx, "finding the cluster of the metadata servers")
 	}
 	defer c.choosing.Unlock()
 	if now := c.choice.Load(); now != nil {
@@ -142,13 +142,14 @@ func (o *OM) greet(ctx context.Context, call rpc.Call) error {
 	case own:
 		return nil
 	case "":
-		return ozerr.New(ozerr.NotLeader, "the om at %s has no cluster yet: %s", o.addr,
+		return ozerr.New(ozerr.NotLeader, "the metadata server at %s has no cluster yet: %s", o.addr,
 			cmp.Or(info.GetWaitsFor(), "it is starting"))
 	default:
 		o.client.opts.Log.Error().Str("om", o.addr).Str("its_cluster", theirs).Str("cluster", own).
-			Msg("ignoring an om of another cluster: stop it, or correct its address; " +
+			Msg("ignoring a metadata server of another cluster: stop it, or correct its address; " +
 				"if its cluster is the right one, restart this program")
-		return ozerr.New(ozerr.NotLeader, "the om at %s belongs to cluster %s, not to %s", o.addr, theirs, own)
+		return ozerr.New(ozerr.NotLeader,
+			"the metadata server at %s belongs to cluster %s, not to %s", o.addr, theirs, own)
 	}
 }
 
@@ -197,15 +198,17 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	switch id, oms := ompb.MainCluster(all); {
 	case id != "" && c.opts.Majority && oms <= len(c.given)/2 && !recovered(all, id):
 		return nil, ozerr.New(ozerr.NotLeader,
-			"%d of the %d configured oms must belong to the same cluster, and %d of them do: %s",
+			"%d of the %d configured metadata servers must belong to the same cluster, and %d of them do: %s",
 			len(c.given)/2+1, len(c.given), oms, "start the others, or correct their addresses")
 	case id != "":
 		return &choice{cluster: id, since: time.Now(), at: time.Now()}, nil
 	case oms > 0:
-		return nil, ozerr.New(ozerr.NotLeader, "the configured oms belong to different clusters: %s", describe(all))
+		return nil, ozerr.New(ozerr.NotLeader,
+			"the configured metadata servers belong to different clusters: %s", describe(all))
 	case len(all) > 0:
 		return nil, ozerr.New(ozerr.NotLeader,
-			"the oms have not started a cluster yet; if that lasts, their logs and /readyz say what they wait for")
+			"the metadata servers have not started a cluster yet; if that lasts, "+
+				"their logs and /readyz say what they wait for")
 	}
 	return nil, worst(failed)
 }

@@ -46,7 +46,7 @@ func TestMajorityOfOMs(t *testing.T) {
 	silent := startOM(t, ok)
 	silent.setGroup(func() *ompb.GroupInfo { return nil })
 	c := newClient(t, Options{Budget: budget, Majority: true}, foreignOM(t).addr, silent.addr, silent.addr)
-	if _, err := c.Submit(context.Background(), request()); !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "2 of the 3 configured oms") {
+	if _, err := c.Submit(context.Background(), request()); !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "2 of the 3 configured metadata servers") {
 		t.Errorf("got %v", err)
 	}
 	alone := startOM(t, ok)

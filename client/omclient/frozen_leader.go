@@ -43,7 +43,7 @@ func (c *Client) suspect(ctx context.Context, o *OM, abandon context.CancelCause
 	for ctx.Err() == nil {
 		if addr := c.leaderBeside(ctx, o); addr != "" && addr != o.addr {
 			abandon(&ozerr.Error{Code: ozerr.Unavailable, Detail: addr,
-				Message: "om " + o.addr + " does not answer, and the others follow " + addr})
+				Message: "the metadata server at " + o.addr + " does not answer, and the others follow " + addr})
 			return
 		}
 		if !ticks.Sleep(ctx, c.opts.SuspectAfter/2) {

@@ -88,7 +88,8 @@ func neverSent(err error) bool {
 // om, if there was one.
 func giveUp(ctx context.Context, last, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return &ozerr.Error{Code: ozerr.Canceled, Message: "request to om was canceled", Err: ctx.Err()}
+		return &ozerr.Error{Code: ozerr.Canceled,
+			Message: "request to the metadata server was canceled", Err: ctx.Err()}
 	}
 	last = cmp.Or(last, err)
 	code := ozerr.CodeOf(last)
@@ -96,7 +97,8 @@ func giveUp(ctx context.Context, last, err error) error {
 	if code == ozerr.NotLeader && errors.As(last, &response) {
 		return &ozerr.Error{Code: ozerr.Unavailable, Message: response.Message, Err: last}
 	}
-	return &ozerr.Error{Code: code, Message: fmt.Sprintf("no answer from om in time: %v", last), Err: last}
+	return &ozerr.Error{Code: code,
+		Message: fmt.Sprintf("no answer from the metadata server in time: %v", last), Err: last}
 }
 
 // hinted returns the om that an error names as the leader, or nil.

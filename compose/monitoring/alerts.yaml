@@ -15,8 +15,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No om leads, so writes fail"
-          description: "A majority of the oms must be up. If they are lost for good: docs/metadata-recovery.md."
+          summary: "No metadata server leads, so writes fail"
+          description: "A majority of the metadata servers must be up. If they are lost for good: docs/metadata-recovery.md."
       - alert: OzoneObjectsMissing
         expr: max(ozone_om_missing_objects) > 0
         for: 5m
@@ -107,7 +107,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk with the metadata of {{ $labels.instance }} has little space left"
-          description: "Free some space. om refuses writes when there is too little."
+          description: "Free some space. The metadata server refuses writes when there is too little."
       - alert: OzoneMassChange
         expr: ozone_om_history_mass_changes > 0
         labels: {severity: critical}
@@ -127,7 +127,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} is wrong"
-          description: "Check its time service. Until then this om deletes nothing by date."
+          description: "Check its time service. Until then this metadata server deletes nothing by date."
       - alert: OzoneBadBlocks
         expr: increase(ozone_datanode_bad_blocks_total[1d]) > 0
         labels: {severity: warning}

@@ -61,7 +61,7 @@ var keys = []Key{
 	{Name: "hdds.datanode.volume.min.free.space", Kind: KindSize, Default: "1GB", Min: "0",
 		Doc: "Free space on each disk that blocks may not use, at most a twelfth of the disk."},
 	{Name: "hdds.heartbeat.interval", Kind: KindDuration, Default: "3s", Min: "10ms", Max: "1h", Unstable: true,
-		Doc: "How often a datanode sends a heartbeat to om."},
+		Doc: "How often a datanode sends a heartbeat to the metadata server."},
 	{Name: "hdds.profiler.endpoint.enabled", Kind: KindBool, Default: "false",
 		Doc: "Serve /debug/pprof on the web address of each server."},
 	{Name: "hdds.scm.replication.datanode.replication.limit", Kind: KindInt, Default: "20", Min: "1", Max: "10000",
@@ -69,7 +69,8 @@ var keys = []Key{
 		Doc: "Maximum number of copies and repairs of containers in progress to one datanode, " +
 			"and also from one datanode."},
 	{Name: "hdds.scm.replication.event.timeout", Kind: KindDuration, Default: "12m", Unstable: true,
-		Doc: "If a datanode makes no progress in copying or repairing a container for this long, om asks another one."},
+		Doc: "If a datanode makes no progress in copying or repairing a container for this long, the metadata " +
+			"server asks another one."},
 	{Name: "hdds.scm.replication.inflight.limit.factor", Kind: KindFloat, Default: "0.75", Min: "0.01", Max: "1",
 		Unstable: true,
 		Doc: "Limits all copies and repairs in progress: " +
@@ -77,11 +78,11 @@ var keys = []Key{
 	{Name: "hdds.scm.replication.maintenance.replica.minimum", Kind: KindInt, Default: "2", Min: "0", Max: "3",
 		Doc: "How many replicas of each container must be on other datanodes before a datanode enters maintenance."},
 	{Name: "hdds.scm.replication.thread.interval", Kind: KindDuration, Default: "10s", Unstable: true,
-		Doc: "How often om checks the replicas of all containers."},
+		Doc: "How often the metadata server checks the replicas of all containers."},
 	{Name: "hdds.secret.key.expiry.duration", Kind: KindDuration, Default: "9d", Unstable: true,
 		Doc: "Secure mode: lifetime of a key that signs block tokens."},
 	{Name: "hdds.secret.key.rotate.duration", Kind: KindDuration, Default: "1d", Unstable: true,
-		Doc: "Secure mode: how often om creates a new key that signs block tokens."},
+		Doc: "Secure mode: how often the metadata server creates a new key that signs block tokens."},
 	{Name: "mini.backup.address", Kind: KindAddress, Default: "0.0.0.0:9860",
 		Doc: "Address at which a gateway serves the backup to the other servers, only while the store is restored."},
 	{Name: "mini.backup.from", Kind: KindString, Default: "", Env: "OZONE_BACKUP_FROM", Secret: true,
@@ -109,10 +110,10 @@ var keys = []Key{
 		Doc: "Use the first free subdirectory slot-N of hdds.datanode.dir, " +
 			"so that several datanodes in containers can share a volume."},
 	{Name: "mini.datanode.om.backup.interval", Kind: KindDuration, Default: "1m", Min: "0s",
-		Doc: "How often datanodes copy om's metadata when it has changed, so that it survives the loss of every om; " +
-			"0s turns it off."},
+		Doc: "How often datanodes copy the metadata when it has changed, so that it survives the loss of every " +
+			"metadata server; 0s turns it off."},
 	{Name: "mini.datanode.quarantine", Kind: KindDuration, Default: "7d",
-		Doc: "How long a datanode keeps blocks that om doesn't know before it removes them."},
+		Doc: "How long a datanode keeps blocks that the metadata server doesn't know before it removes them."},
 	{Name: "mini.datanode.rack", Kind: KindString, Default: "",
 		Doc: "The rack or zone of this datanode, such as /rack1. Copies are in at least two racks, " +
 			"and on different machines, if possible. If it is empty, net.topology.table.file.name counts."},
@@ -131,53 +132,55 @@ var keys = []Key{
 	{Name: "mini.om.check.interval", Kind: KindDuration, Default: "7d", Min: "0", Unstable: true,
 		Doc: "How often the whole store is checked, as by \"ozone admin check\". 0 means only on request."},
 	{Name: "mini.om.clock.max.offset", Kind: KindDuration, Default: "5s", Min: "1s", Unstable: true,
-		Doc: "If the clock of an om differs by more than this from most clocks of the other oms and the datanodes, " +
-			"it leaves leadership to others and deletes nothing by date."},
+		Doc: "If the clock of a metadata server differs by more than this from most clocks of the other metadata " +
+			"servers and the datanodes, it leaves leadership to others and deletes nothing by date."},
 	{Name: "mini.om.container.check.interval", Kind: KindDuration, Default: "7d", Unstable: true,
-		Doc: "How often om's list of blocks is compared with every replica of a closed container."},
+		Doc: "How often the metadata server's block list is compared with every replica of a closed container."},
 	{Name: "mini.om.container.open.max", Kind: KindDuration, Default: "7d", Unstable: true,
 		Doc: "A container that has blocks is closed when it has been open for this long, " +
 			"so that the space of unfinished writes can be freed."},
 	{Name: "mini.om.datanode.forget.after", Kind: KindDuration, Default: "7d", Unstable: true,
-		Doc: "om forgets a datanode that has been dead for this long and has no containers. " +
+		Doc: "The metadata server forgets a datanode that has been dead for this long and has no containers. " +
 			"It may come back as a new one."},
 	{Name: "mini.om.encoding.after", Kind: KindDuration, Default: "1m", Min: "0s", Unstable: true,
 		Doc: "How long a container must have been closed before it is converted to another scheme."},
 	{Name: "mini.om.encoding.default", Kind: KindString, Default: "none",
 		Doc: "Erasure coding of all buckets with three replicas that have no scheme of their own, including their " +
-			"existing data: none, auto, or a scheme such as rs-4-2-1024k. Must be the same on every om."},
+			"existing data: none, auto, or a scheme such as rs-4-2-1024k. Must be the same on every metadata server."},
 	{Name: "mini.om.encoding.min.size", Kind: KindSize, Default: "16MB", Min: "0", Unstable: true,
 		Doc: "A container with fewer bytes keeps its replicas, and its stripes are not widened."},
 	{Name: "mini.om.lock.release", Kind: KindBool, Default: "true",
 		Doc: "The admin key can release what an access key has locked during the last day, also in COMPLIANCE mode. " +
-			"Set it to false on every om if regulations demand that a lock is final at once."},
+			"Set it to false on every metadata server if regulations demand that a lock is final at once."},
 	{Name: "mini.om.marker.period", Kind: KindDuration, Default: "30s", Unstable: true,
-		Doc: "How often om makes a checkpoint of its database if there are changes. " +
+		Doc: "How often the metadata server makes a checkpoint of its database if there are changes. " +
 			"After a restart, it replays only later changes."},
 	{Name: "mini.om.min.free.space", Kind: KindSize, Default: "512MB", Min: "0",
-		Doc: "Free space that om keeps on the disk of its metadata, at most a twentieth of the disk. " +
-			"With less, om refuses requests that add metadata, including soft deletes, with 507. " +
-			"On a disk that om shares with a datanode, keep it below hdds.datanode.volume.min.free.space."},
+		Doc: "Free space that the metadata server keeps on the disk of its metadata, at most a twentieth of the " +
+			"disk. With less, the metadata server refuses requests that add metadata, including soft deletes, with " +
+			"507. On a disk that the metadata server shares with a datanode, keep it below " +
+			"hdds.datanode.volume.min.free.space."},
 	{Name: "mini.om.notification.backlog", Kind: KindInt, Default: "1000000", Min: "1", Max: "1000000000",
 		Doc: "Maximum number of events that wait for one target. " +
-			"If there are more, om drops the oldest ones and logs an error."},
+			"If there are more, the metadata server drops the oldest ones and logs an error."},
 	{Name: "mini.om.notification.targets", Kind: KindList, Default: "", Secret: true,
 		Doc: "Targets of bucket notifications: id=webhook:URL, id=file:/PATH, or id= and the URL of a NATS, " +
 			"Kafka, AMQP or MQTT server (docs/notifications.md). Their ARN is arn:ozone:s3:::id. " +
-			"Must be the same on every om."},
+			"Must be the same on every metadata server."},
 	{Name: "mini.om.notification.timeout", Kind: KindDuration, Default: "10s", Min: "1ms", Max: "1h", Unstable: true,
 		Doc: "Timeout for sending an event to a webhook, or up to 100 events to another target."},
 	{Name: "mini.om.recovery.adopt", Kind: KindBool, Default: "false",
-		Doc: "Datanodes follow this om after a recovery or restore without \"ozone admin om adopt\". A store in one " +
-			"process sets this. In a cluster it lets any restored copy of the metadata take over when it is started."},
+		Doc: "Datanodes follow this metadata server after a recovery or restore without \"ozone admin om adopt\". A " +
+			"store in one process sets this. In a cluster it lets any restored copy of the metadata take over when " +
+			"it is started."},
 	{Name: "mini.om.replication.settle", Kind: KindDuration, Default: "10s", Min: "0s", Unstable: true,
 		Doc: "How long a replica must look wrong in the reports before it is repaired, because reports can be late."},
 	{Name: "mini.om.table.memtable.size", Kind: KindSize, Default: "32MB", Min: "1MB", Max: "1GB", Unstable: true,
-		Doc: "Size of a memtable of om's database. om has up to three of them in memory."},
+		Doc: "Size of a memtable of the metadata database. The metadata server has up to three of them in memory."},
 	{Name: "mini.om.undo.window", Kind: KindDuration, Default: "24h", Min: "0s", Max: "366d",
 		Doc: "How long deleted and overwritten objects can be brought back, " +
 			"in buckets without a window of their own; 0s turns it off. Their space is freed after this time, " +
-			"that of short-lived ones earlier if the disks become full. Should be the same on every om."},
+			"that of short-lived ones earlier if the disks become full. Should be the same on every metadata server."},
 	{Name: "mini.published.ip", Kind: KindString, Default: "",
 		Doc: "In a container: the IP address of the host on which the ports are published. " +
 			"With a loopback address, the status does not warn that other machines can reach a store in open mode."},
@@ -292,14 +295,15 @@ var keys = []Key{
 			"IP addresses, localhost and names that no website can have are always allowed, " +
 			"and ozone.s3g.domain.name for S3 (docs/security.md)."},
 	{Name: "net.topology.table.file.name", Kind: KindString, Default: "",
-		Doc: "File of om with a host name or IP address and a rack on each line, such as 10.0.0.7 /rack1, " +
-			"for datanodes without mini.datanode.rack. Every om needs it. Changes apply within seconds."},
+		Doc: "File of the metadata server with a host name or IP address and a rack on each line, such as 10.0.0.7 " +
+			"/rack1, for datanodes without mini.datanode.rack. Every metadata server needs it. Changes apply " +
+			"within seconds."},
 	{Name: "ozone.admin.key.file", Kind: KindString, Default: "", Env: "OZONE_ADMIN_KEY_FILE",
-		Doc: "Secure mode: file with the key by which servers and administrators authenticate each other " +
-			"and encrypt their connections. " +
-			"If it is empty, om creates admin.key in its metadata directory at the first start in secure mode."},
+		Doc: "Secure mode: file with the key by which servers and administrators authenticate each other and " +
+			"encrypt their connections. If it is empty, the metadata server creates admin.key in its metadata " +
+			"directory at the first start in secure mode."},
 	{Name: "ozone.block.deleting.service.interval", Kind: KindDuration, Default: "1m", Unstable: true,
-		Doc: "How often om sends the blocks of deleted keys to datanodes. " +
+		Doc: "How often the metadata server sends the blocks of deleted keys to datanodes. " +
 			"With a backlog, or while space is short, it does so every second."},
 	{Name: "ozone.client.read.short-circuit", Kind: KindBool, Default: "true",
 		Doc: "Gateways read large blocks directly from the files of datanodes on the same machine. " +
@@ -310,7 +314,7 @@ var keys = []Key{
 			"With @ they need no directory, but must be in the same network namespace."},
 	{Name: "ozone.key.deleting.limit.per.task", Kind: KindInt, Default: "50000", Min: "1", Max: "100000000",
 		Unstable: true,
-		Doc: "Maximum number of blocks whose deletion om orders in one run of " +
+		Doc: "Maximum number of blocks whose deletion the metadata server orders in one run of " +
 			"ozone.block.deleting.service.interval."},
 	{Name: "ozone.lifecycle.debug.day", Kind: KindDuration, Default: "0s", Min: "0s", Unstable: true,
 		Doc: "For tests: length of a day in lifecycle rules, such as 2s. " +
@@ -318,53 +322,58 @@ var keys = []Key{
 	{Name: "ozone.lifecycle.service.enabled", Kind: KindBool, Default: "true",
 		Doc: "Carry out the lifecycle rules of buckets."},
 	{Name: "ozone.lifecycle.service.interval", Kind: KindDuration, Default: "24h", Unstable: true,
-		Doc: "How often om applies the lifecycle rules. A new leader applies them at once."},
+		Doc: "How often the metadata server applies the lifecycle rules. A new leader applies them at once."},
 	{Name: "ozone.metadata.dirs", Kind: KindString, Default: "",
 		Doc: "Directory for metadata for which no more specific key is set. " +
-			"Required by om unless ozone.om.db.dirs is set."},
+			"Required by the metadata server unless ozone.om.db.dirs is set."},
 	{Name: "ozone.om.address", Kind: KindAddress, Default: "0.0.0.0:9862", Suffixes: 2,
-		Doc: "Address on which om serves RPC, and to which clients connect; clients take 0.0.0.0 for localhost. " +
-			"With several oms: ozone.om.address.SERVICE.NODE."},
+		Doc: "Address on which the metadata server serves RPC, and to which clients connect; clients take 0.0.0.0 " +
+			"for localhost. With several metadata servers: ozone.om.address.SERVICE.NODE."},
 	{Name: "ozone.om.block.deleting.grace", Kind: KindDuration, Default: "5m", Min: "0s", Unstable: true,
 		Doc: "How long the blocks of a deleted key are kept; at most 3s while less than 15 % of the space is free. " +
 			"Readers extend this time while they need the blocks, to a day at most."},
 	{Name: "ozone.om.db.dirs", Kind: KindString, Default: "",
-		Doc: "Directory of om's database and log; empty: the subdirectory om of ozone.metadata.dirs."},
+		Doc: "Directory of the metadata database and log; empty: the subdirectory om of ozone.metadata.dirs."},
 	{Name: "ozone.om.http-address", Kind: KindAddress, Default: "0.0.0.0:9874", Suffixes: 2,
-		Doc: "Address of om's web, health and metrics pages. With several oms: ozone.om.http-address.SERVICE.NODE."},
+		Doc: "Address of the metadata server's web, health and metrics pages. With several metadata servers: " +
+			"ozone.om.http-address.SERVICE.NODE."},
 	{Name: "ozone.om.internal.service.id", Kind: KindString, Default: "",
 		Doc: "Name of this cluster in ozone.om.service.ids. Needed only if that lists several."},
 	{Name: "ozone.om.node.id", Kind: KindString, Default: "om1",
-		Doc: "Name of this om, one of those in ozone.om.nodes.SERVICE. It must never change."},
+		Doc: "Name of this metadata server, one of those in ozone.om.nodes.SERVICE. It must never change."},
 	{Name: "ozone.om.nodes", Kind: KindList, Default: "", Suffixes: 1,
-		Doc: "Names of the oms of a service, such as om1,om2,om3. Set it as ozone.om.nodes.SERVICE."},
+		Doc: "Names of the metadata servers of a service, such as om1,om2,om3. Set it as ozone.om.nodes.SERVICE."},
 	{Name: "ozone.om.open.key.expire.threshold", Kind: KindDuration, Default: "24h", Unstable: true,
 		Doc: "Data that belongs to no object counts as abandoned this long after its container was closed. " +
 			"A PUT or part that is still being written then fails."},
 	{Name: "ozone.om.open.mpu.cleanup.service.interval", Kind: KindDuration, Default: "24h", Unstable: true,
-		Doc: "How often om looks for abandoned multipart uploads."},
+		Doc: "How often the metadata server looks for abandoned multipart uploads."},
 	{Name: "ozone.om.open.mpu.expire.threshold", Kind: KindDuration, Default: "30d",
 		Doc: "Age at which a multipart upload counts as abandoned."},
 	{Name: "ozone.om.ratis.log.purge.gap", Kind: KindInt, Default: "4096", Min: "0", Max: "1000000000", Unstable: true,
-		Doc: "How many entries of om's raft log are kept at least. Large stores and oms that catch up get more."},
+		Doc: "How many entries of the raft log are kept at least. Large stores and metadata servers that catch up " +
+			"get more."},
 	{Name: "ozone.om.ratis.port", Kind: KindInt, Default: "9872", Min: "0", Max: "65535",
 		Aliases: []string{"ozone.om.ratis-port"}, Suffixes: 2,
-		Doc: "Port of the raft traffic between oms. If they differ: ozone.om.ratis.port.SERVICE.NODE."},
+		Doc: "Port of the raft traffic between metadata servers. If they differ: ozone.om.ratis.port.SERVICE.NODE."},
 	{Name: "ozone.om.ratis.segment.size", Kind: KindSize, Default: "32MB", Min: "64KB", Max: "1GB", Unstable: true,
-		Doc: "Size of a file of om's raft log."},
+		Doc: "Size of a file of the raft log."},
 	{Name: "ozone.om.ratis.snapshot.auto.trigger.threshold", Kind: KindInt, Default: "20000", Unstable: true,
 		Min: "1", Max: "1000000000",
-		Doc: "om also makes a checkpoint of its database after this many log entries (see mini.om.marker.period)."},
+		Doc: "The metadata server also makes a checkpoint of its database after this many log entries (see " +
+			"mini.om.marker.period)."},
 	{Name: "ozone.om.s3.secret.key", Kind: KindString, Default: "", Env: "OZONE_OM_S3_SECRET_KEY", Secret: true,
 		Doc: "Secure mode: the key that encrypts S3 secrets, 64 hex digits, instead of ozone.om.s3.secret.key.file."},
 	{Name: "ozone.om.s3.secret.key.file", Kind: KindString, Default: "", Env: "OZONE_OM_S3_SECRET_KEY_FILE",
-		Doc: "Secure mode: file with the key that encrypts S3 secrets, the same for every om. " +
-			"If it is empty, om creates secret.key in its metadata directory at the first start in secure mode."},
+		Doc: "Secure mode: file with the key that encrypts S3 secrets, the same for every metadata server. If it is " +
+			"empty, the metadata server creates secret.key in its metadata directory at the first start in secure " +
+			"mode."},
 	{Name: "ozone.om.s3.secret.key.lost", Kind: KindList, Default: "",
-		Doc: "Secure mode: names of lost keys of S3 secrets, " +
-			"as om shows them when it refuses to start without the key. Users with such secrets need new ones."},
+		Doc: "Secure mode: names of lost keys of S3 secrets, as the metadata server shows them when it refuses to " +
+			"start without the key. Users with such secrets need new ones."},
 	{Name: "ozone.om.service.ids", Kind: KindList, Default: "",
-		Doc: "Name of the service that several oms form; empty: one om, at ozone.om.address."},
+		Doc: "Name of the service that several metadata servers form; empty: one metadata server, at " +
+			"ozone.om.address."},
 	{Name: "ozone.replication.min", Kind: KindInt, Default: "0", Min: "0", Max: "3",
 		Doc: "How many replicas must store a write before it succeeds; 0: a majority."},
 	{Name: "ozone.s3g.bucket.recreate.conflict", Kind: KindBool, Default: "false",

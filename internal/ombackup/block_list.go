@@ -62,7 +62,7 @@ func ReadBlocks(r *bufio.Reader) (pages []BlockPage, err error) {
 		}
 		size, err := binary.ReadUvarint(r)
 		if err != nil || size > 2*pageBytes {
-			return nil, errors.Join(errors.New("om's list of blocks is damaged"), err)
+			return nil, errors.Join(errors.New("the metadata server's block list is damaged"), err)
 		}
 		page := BlockPage{container, make([]byte, size)}
 		if _, err := io.ReadFull(r, page.encoded); err != nil {

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrNeedsBase means that om cannot continue a backup.
-var ErrNeedsBase = errors.New("om does not have the changes since the last backup")
+var ErrNeedsBase = errors.New("the metadata server does not have the changes since the last backup")
 
 // ChangesPart returns the response with a file of changes.
 func ChangesPart(h Header, changes []byte) (*ompb.BackupPart, error) {

@@ -78,7 +78,7 @@ func (s *Spool) Read(ctx context.Context, req *ompb.GetBackup, current uint64) (
 	}
 	s.mu.Unlock()
 	if f == nil {
-		return nil, ozerr.New(ozerr.InvalidArgument, "om has no backup %q any more: begin again", id)
+		return nil, ozerr.New(ozerr.InvalidArgument, "the metadata server has no backup %q any more: begin again", id)
 	}
 	data, err := readPart(s.path(id), req.GetOffset(), f.size)
 	if err != nil {
@@ -122,7 +122,8 @@ func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (st
 		case <-time.After(exportStall):
 		}
 		if s.writes.Load() == before {
-			return "", ozerr.New(ozerr.Timeout, "om's export has made no progress for %v: check its disk", exportStall)
+			return "", ozerr.New(ozerr.Timeout,
+				"the metadata server's export has made no progress for %v: check its disk", exportStall)
 		}
 	}
 }
@@ -145,7 +146,8 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	busy := len(s.files) >= maxSpools
 	s.mu.Unlock()
 	if busy {
-		return "", ozerr.New(ozerr.Unavailable, "%d backups are being read from this om: try again in a minute",
+		return "", ozerr.New(ozerr.Unavailable,
+			"%d backups are being read from this metadata server: try again in a minute",
 			maxSpools)
 	}
 	var id string
@@ -261,7 +263,7 @@ type limited struct {
 
 func (l *limited) Write(b []byte) (int, error) {
 	if uint64(len(b)) > l.room {
-		return 0, errors.New("om's disk has no room for a copy of its metadata")
+		return 0, errors.New("the metadata disk has no room for a copy of the metadata")
 	}
 	n, err := l.w.Write(b)
 	l.room -= uint64(n)

@@ -152,7 +152,8 @@ func (p *parts) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		if len(next.GetData()) == 0 || next.GetId() != id || next.GetSize() != size {
-			return 0, ozerr.New(ozerr.Unavailable, "om sent a part of another backup at byte %d of %d", p.offset, size)
+			return 0, ozerr.New(ozerr.Unavailable,
+				"the metadata server sent a part of another backup at byte %d of %d", p.offset, size)
 		}
 		p.last = next
 	}

@@ -14,12 +14,12 @@ func Advertised(ctx context.Context, listener string, peers []string) (string, e
 	if ip := net.ParseIP(host); host != "" && !ip.IsUnspecified() {
 		return listener, nil
 	}
-	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of an om"))
+	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of a metadata server"))
 	for _, peer := range peers {
 		var d net.Dialer
 		c, err := d.DialContext(ctx, "udp", peer) // sends nothing
 		if err != nil {
-			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to om %s", peer)
+			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
 			continue
 		}
 		return net.JoinHostPort(c.LocalAddr().(*net.UDPAddr).IP.String(), port), c.Close()

@@ -363,7 +363,7 @@ func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
 		case <-ctx.Done():
 			return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for datanodes")
 		case <-m.ending:
-			return ozerr.New(ozerr.Unavailable, "om is shutting down")
+			return ozerr.New(ozerr.Unavailable, "the metadata server is shutting down")
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (p *pass) container(row, value []byte) error {
 	id := number(row)
 	p.newest.container = max(p.newest.container, id)
 	if c.Id != id || id >= nextID(p.rows, "container") {
-		p.invalid("", "container %d has an id that om has not given to it", id)
+		p.invalid("", "container %d has an id that the metadata server has not given to it", id)
 	}
 	if len(slices.Compact(slices.Sorted(slices.Values(c.Nodes)))) != len(c.Nodes) {
 		p.invalid("", "container %d names a datanode twice", id)

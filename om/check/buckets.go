@@ -31,7 +31,7 @@ func (p *pass) loadBuckets() {
 	add := func(b *ompb.BucketInfo, deleted bool) {
 		path := "/" + b.Volume + "/" + b.Name
 		if p.buckets[b.Id] != nil || b.Id >= nextID(p.rows, "bucket") {
-			p.invalid(path, "a bucket has the id %d, which om has not given to it", b.Id)
+			p.invalid(path, "a bucket has the id %d, which the metadata server has not given to it", b.Id)
 		}
 		p.buckets[b.Id], p.names[b.Id] = &bucket{volume: b.Volume, owner: b.Owner, deleted: deleted}, path
 	}

@@ -79,10 +79,12 @@ func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b block, read bool) (flaws []flaw,
 	err error) {
 	if p.info == nil {
-		return []flaw{{ompb.Finding_ERROR, KindMissingRow, "", "om has lost the list of its datanodes"}}, nil
+		return []flaw{{ompb.Finding_ERROR, KindMissingRow, "",
+			"the metadata server has lost the list of its datanodes"}}, nil
 	}
 	if b.local >= p.nextLocal {
-		flaws = append(flaws, flaw{ompb.Finding_ERROR, KindInvalidRow, "", "om has not given out the ids of blocks"})
+		flaws = append(flaws, flaw{ompb.Finding_ERROR, KindInvalidRow, "",
+			"the metadata server has not given out the ids of blocks"})
 	}
 	good, unanswered := make([]*member, 0, len(members)), 0
 	for _, m := range members {

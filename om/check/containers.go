@@ -159,7 +159,8 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 	reported = d.store.Reported() // om forgets a container only when no datanode reports it any more
 	for _, id := range unknown {
 		if _, still := slices.BinarySearch(reported, id); still {
-			d.add(severity, KindUnknownContainer, "datanodes have container %d, which om does not know; it is kept", id)
+			d.add(severity, KindUnknownContainer,
+				"datanodes have container %d, which the metadata server does not know; it is kept", id)
 		}
 	}
 	if !complete && d.options.Last.GetDeletionsStopped() {

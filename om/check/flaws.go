@@ -41,7 +41,7 @@ func (d *data) confirm(rows Rows, c *comparison) {
 		if !c.info.Fenced && !c.info.Preserved {
 			d.report.UncommittedCopies += uint64(n)
 		} else if n > 0 {
-			text := fmt.Sprintf("datanode %s has blocks that om does not know", c.nodes[i].Id)
+			text := fmt.Sprintf("datanode %s has blocks that the metadata server does not know", c.nodes[i].Id)
 			d.note(c.id, flaw{ompb.Finding_NOTE, KindUnknownBlocks, c.nodes[i].Id, text}, n)
 		}
 	}

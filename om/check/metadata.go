@@ -81,7 +81,7 @@ func checkMetadata(rows Rows, step func(done float64) error) (*metadata, error) 
 	if want := recordedSum(rows); p.sum != want {
 		p.sumDiffers, p.mend, p.count[ompb.Finding_ERROR] = true, &ompb.Mend{}, 0 // this finding is never omitted
 		p.add(ompb.Finding_ERROR, KindRowSum,
-			"om has %d rows with the sum %016x, but has written %d with the sum %016x",
+			"the metadata server has %d rows with the sum %016x, but has written %d with the sum %016x",
 			p.sum.rows, p.sum.hash, want.rows, want.hash)
 	}
 	return &p.metadata, rows.Err()

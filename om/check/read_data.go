@@ -220,7 +220,8 @@ func (s *stripes) judge() []flaw {
 	}
 	if s.crcSoFar != s.crc {
 		return []flaw{{ompb.Finding_ERROR, KindLostBlocks, "",
-			fmt.Sprintf("its %d data shards give bytes that do not match om's checksum", s.encoding.Data)}}
+			fmt.Sprintf("its %d data shards give bytes that do not match the checksum in the metadata",
+				s.encoding.Data)}}
 	}
 	want := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(s.trailer, s.length), s.crc)
 	for i, r := range s.pieces {

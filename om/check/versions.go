@@ -114,7 +114,7 @@ func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name 
 		}
 	}
 	if v.Serial == 0 || v.Serial >= p.nextVersion {
-		p.invalid(name(), "a version has the serial %d, which om has not given out", v.Serial)
+		p.invalid(name(), "a version has the serial %d, which the metadata server has not given out", v.Serial)
 	}
 	stored := storedSize(v.Encryption, v.Size)
 	if len(v.Parts) > 0 {

@@ -390,7 +390,7 @@ func TestWindowShrinksBeforeOMsDiskIsFull(t *testing.T) {
 	r.churn("two", 3)
 	r.space.Metadata = 4 * rowBytes
 	r.wantPast("with little space", 1, 3)
-	if where := r.Shortage(); where != "om's disk" {
+	if where := r.Shortage(); where != "the metadata disk" {
 		t.Errorf("space is short on %q", where)
 	}
 	r.space.MetadataFull = true

@@ -60,7 +60,8 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	case tooLarge > 0:
 		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: tooLarge}, room.Capacity/100)
 	case tooMany > 0:
-		return s.makeRoom(ctx, a, &demand{where: "om's disk", rows: true, left: tooMany}, room.Metadata/rowBytes/100)
+		return s.makeRoom(ctx, a,
+			&demand{where: "the metadata disk", rows: true, left: tooMany}, room.Metadata/rowBytes/100)
 	}
 	s.held.Store(nil)
 	return s.keepBudgets(ctx, a, bytes, room.Capacity)

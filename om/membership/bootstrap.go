@@ -47,7 +47,7 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 			if err := m.askToJoin(leader); err == nil {
 				return false, nil
 			} else {
-				why = fmt.Sprintf("the leader %s did not add this om to the group: %v", leader, err)
+				why = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
 			}
 		case followed(responses, m.cfg.ID):
 			if err := m.checkUnique(); err != nil {
@@ -57,7 +57,7 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 		m.setStatus(why)
 		if time.Since(noticed) >= waitNotice {
 			noticed = time.Now()
-			m.log.Warn().Str("dir", m.cfg.Dir).Msg("the directory of this om is empty, waiting: " + why)
+			m.log.Warn().Str("dir", m.cfg.Dir).Msg("the directory of this metadata server is empty, waiting: " + why)
 		}
 		ticks.Sleep(m.ctx, askPause)
 	}
@@ -84,7 +84,7 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 				leader = l
 			}
 		case names(a.info.Members) != names(m.members()):
-			return "", fmt.Sprintf("%s is configured for other oms: %s, not %s",
+			return "", fmt.Sprintf("%s is configured for other metadata servers: %s, not %s",
 				p.ID, names(a.info.Members), names(m.members()))
 		}
 	}
@@ -98,7 +98,7 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 			english.PluralWord(len(begun), "is", "are"))
 	case len(silent) > 0:
 		return "", "no answer from " + strings.Join(silent, ", ") +
-			"; a new group starts only when all its oms answer, because a silent one may have data"
+			"; a new group starts only when all its metadata servers answer, because a silent one may have data"
 	}
 	return "", ""
 }
@@ -107,7 +107,7 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 func (m *Member) describeForeign(foreign []string) string {
 	all := strings.Join(foreign, ", ")
 	if own := m.identity(); own.Cluster != "" {
-		return fmt.Sprintf("%s, but the directory of this om belonged to cluster %v", all, own)
+		return fmt.Sprintf("%s, but the directory of this metadata server belonged to cluster %v", all, own)
 	}
 	return all + ": stop those that do not belong to this store"
 }
@@ -155,7 +155,7 @@ func (m *Member) askToJoin(leader string) error {
 		return err
 	}
 	m.log.Warn().Str("leader", leader).
-		Msg("this empty om joined the group as a learner; it becomes a voter when it has caught up")
+		Msg("this empty metadata server joined the group as a learner; it becomes a voter when it has caught up")
 	return nil
 }
 

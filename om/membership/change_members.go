@@ -19,7 +19,7 @@ import (
 func (m *Member) ask(ctx context.Context, id string, req *ompb.Request) (*ompb.Response, error) {
 	c := m.peers[id]
 	if c == nil {
-		return nil, ozerr.New(ozerr.InvalidArgument, "%s is not among the configured oms", id)
+		return nil, ozerr.New(ozerr.InvalidArgument, "%s is not among the configured metadata servers", id)
 	}
 	var resp ompb.Response
 	if err := c.Call(ctx, "om.Submit", req, &resp); err != nil {
@@ -86,14 +86,15 @@ func (m *Member) Join(ctx context.Context, op *ompb.JoinGroup) (*ompb.Response, 
 	p := raftnode.Peer{ID: op.Id, RaftAddress: op.RaftAddress, RPCAddress: op.RpcAddress}
 	if m.peers == nil {
 		return nil, ozerr.New(ozerr.InvalidArgument,
-			"%s is configured to be the only om: ozone.om.service.ids is not set there", m.cfg.ID)
+			"%s is configured to be the only metadata server: ozone.om.service.ids is not set there", m.cfg.ID)
 	}
 	if err := m.checkSender(op.Id, op.ClusterId); err != nil {
 		return nil, err
 	}
 	if m.Leads() && m.hasState(ctx, op.Id) {
 		return nil, ozerr.New(ozerr.InvalidArgument,
-			"the om at the address of %s is not empty: do two oms have this ozone.om.node.id?", op.Id)
+			"the metadata server at the address of %s is not empty: "+
+				"do two metadata servers have this ozone.om.node.id?", op.Id)
 	}
 	if level := m.node.FeatureLevel(); op.FeatureLevel < level {
 		return nil, ozerr.New(ozerr.InvalidArgument,
@@ -103,7 +104,7 @@ func (m *Member) Join(ctx context.Context, op *ompb.JoinGroup) (*ompb.Response, 
 	if err := m.node.Admit(ctx, p); err != nil {
 		return nil, err
 	}
-	m.log.Warn().Str("om", op.Id).Str("raft", op.RaftAddress).Msg("an empty om joined as a learner")
+	m.log.Warn().Str("om", op.Id).Str("raft", op.RaftAddress).Msg("an empty metadata server joined as a learner")
 	return m.Info()
 }
 
@@ -133,7 +134,7 @@ func (m *Member) Change(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Respon
 	if err != nil {
 		return nil, err
 	}
-	m.log.Warn().Stringer("change", op.Action).Str("om", op.Id).Msg("changed the group of oms")
+	m.log.Warn().Stringer("change", op.Action).Str("om", op.Id).Msg("changed the group of metadata servers")
 	return m.Info()
 }
 
@@ -203,7 +204,8 @@ func (m *Member) canSpare(ctx context.Context, id string) error {
 		}
 	}
 	if alive := voters - len(silent); alive <= voters/2 {
-		return ozerr.New(ozerr.InvalidArgument, "without %s only %d of %d oms would be left: %s %s not answer",
+		return ozerr.New(ozerr.InvalidArgument,
+			"without %s only %d of %d metadata servers would be left: %s %s not answer",
 			id, alive, voters, strings.Join(silent, ", "), english.PluralWord(len(silent), "does", "do"))
 	}
 	return nil
@@ -238,7 +240,7 @@ func (m *Member) recordAddresses() {
 	ctx, cancel := context.WithTimeout(m.ctx, promoteTimeout)
 	defer cancel()
 	if err := m.node.RecordAddresses(ctx); err != nil && m.ctx.Err() == nil {
-		m.log.Debug().Err(err).Msg("could not record the changed address of an om, will retry")
+		m.log.Debug().Err(err).Msg("could not record the changed address of a metadata server, will retry")
 	}
 }
 
@@ -263,7 +265,7 @@ func (m *Member) askForVote() error {
 	_, err = m.ask(ctx, g.Leader, ompb.New(&ompb.ChangeGroup{
 		Action: ompb.ChangeGroup_PROMOTE, Id: m.cfg.ID, Applied: g.Applied, ClusterId: m.identity().Cluster}))
 	if err == nil {
-		m.log.Info().Uint64("applied", g.Applied).Msg("caught up: this om is a voter")
+		m.log.Info().Uint64("applied", g.Applied).Msg("caught up: this metadata server is a voter")
 	}
 	return err
 }

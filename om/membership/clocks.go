@@ -141,16 +141,17 @@ func (m *Member) logClock(now, before truetime.Status) {
 	switch {
 	case now.Good() == before.Good(), now.Good() && before.Blind:
 	case now.Good():
-		m.log.Info().Msg("the clock of this om is good")
+		m.log.Info().Msg("the clock of this metadata server is good")
 	case now.Blind: // the start of an om
 	case now.Offset != 0:
-		m.log.Error().Stringer("clock", now).Msg("the clock of this om is wrong: " +
-			"until it is right, this om leaves leadership to others and deletes nothing by date; check NTP")
+		m.log.Error().Stringer("clock", now).Msg("the clock of this metadata server is wrong: " +
+			"until it is right, this metadata server leaves leadership to others and deletes nothing by date; " +
+			"check NTP")
 	default:
 		m.log.Error().Stringer("clock", now).
-			Msg("the clock of this om has jumped: nothing is deleted by date until it is back, or the jump has " +
-				"lasted for as long as it is large; " +
-				"if the new time is right, restart om, which then confirms it sooner")
+			Msg("the clock of this metadata server has jumped: nothing is deleted by date until it is back, " +
+				"or the jump has lasted for as long as it is large; " +
+				"if the new time is right, restart the metadata server, which then confirms it sooner")
 	}
 }
 
@@ -159,10 +160,10 @@ func (m *Member) leaveLead() {
 	ctx, cancel := context.WithTimeout(m.ctx, handOverLimit)
 	defer cancel()
 	if err := m.transfer(ctx, func(info *ompb.GroupInfo) bool { return !info.ClockWrong }); err != nil {
-		m.log.Debug().Err(err).Msg("no om with a good clock can lead")
+		m.log.Debug().Err(err).Msg("no metadata server with a good clock can lead")
 		return
 	}
-	m.log.Warn().Msg("gave leadership to an om with a good clock")
+	m.log.Warn().Msg("gave leadership to a metadata server with a good clock")
 }
 
 // anyClock accepts every om as the leader.

@@ -159,8 +159,8 @@ func (m *Member) noteForeign(responses map[string]peerResponse) {
 		if before == nil || (*before)[id] != found[id] {
 			m.log.Error().Str("om", id).Str("address", m.cfg.peer(id).RPCAddress).
 				Stringer("its_cluster", s.identity).Stringer("cluster", m.identity()).
-				Msg("an om of another cluster answers at the address of one of this cluster, and is ignored: " +
-					"stop it, or correct its address")
+				Msg("a metadata server of another cluster answers at the address of one of this cluster, " +
+					"and is ignored: stop it, or correct its address")
 		}
 	}
 	m.foreign.Store(&found)

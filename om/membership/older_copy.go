@@ -118,7 +118,7 @@ func (m *Member) learnProgress() {
 		}
 		if why != nil && time.Since(noticed) >= waitNotice {
 			noticed = time.Now()
-			m.log.Warn().Err(why).Msg("this om does not vote yet")
+			m.log.Warn().Err(why).Msg("this metadata server does not vote yet")
 		}
 		ticks.Sleep(m.ctx, askPause)
 	}

@@ -44,7 +44,7 @@ func (m *Member) raise(ctx context.Context) error {
 	_, err := m.node.Change(ctx, ompb.New(op))
 	if err == nil {
 		m.log.Info().Uint32("level", m.supportedLevel()).
-			Msg("raised the feature level: older versions of om can no longer be used")
+			Msg("raised the feature level: older versions of the metadata server can no longer be used")
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func (m *Member) watchLeader() {
 			led = time.Now()
 			m.noLeader.Store(nil)
 			if m.outage.Swap(nil) != nil {
-				m.log.Info().Msg("the oms have a leader again")
+				m.log.Info().Msg("the metadata servers have a leader again")
 			}
 			continue
 		}
@@ -34,7 +34,7 @@ func (m *Member) watchLeader() {
 			continue
 		}
 		if m.outage.Swap(&why) == nil && m.ctx.Err() == nil {
-			m.log.Error().Msg("the oms have no leader: " + why)
+			m.log.Error().Msg("the metadata servers have no leader: " + why)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 	}
 	switch {
 	case !last.LeaderReady || !last.made.After(reported):
-		return "om has not assessed the containers since this datanode started"
+		return "the metadata server has not assessed the containers since this datanode started"
 	case last.rebuildable > 0:
 		return english.Plural(last.rebuildable, "container has", "containers have") +
 			" to be rebuilt; \"ozone admin status\" has the details"

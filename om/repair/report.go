@@ -132,7 +132,8 @@ func (a *assessment) warn(log zerolog.Logger, last *assessment) {
 			Msg("containers without a replica or enough shards on living datanodes: objects in them cannot be read")
 	}
 	if a.unknown != last.unknown && a.unknown > 0 {
-		log.Error().Int("containers", a.unknown).Msg("datanodes report containers that om does not know; they are kept")
+		log.Error().Int("containers", a.unknown).
+			Msg("datanodes report containers that the metadata server does not know; they are kept")
 	}
 }
 

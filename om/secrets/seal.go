@@ -50,12 +50,13 @@ func (s Sealer) Seal(user, secret string) []byte {
 func (s Sealer) Open(user string, sealed []byte) (string, error) {
 	head := 1 + keyNameBytes + s.aead.NonceSize()
 	if len(sealed) < head || sealed[0] != sealFormat {
-		return "", ozerr.New(ozerr.Internal, "the secret of user %s is in a form this om does not know", user)
+		return "", ozerr.New(ozerr.Internal,
+			"the secret of user %s is in a form this metadata server does not know", user)
 	}
 	if string(sealed[1:1+keyNameBytes]) != string(s.name) {
 		return "", ozerr.New(ozerr.Internal,
-			"the secret of user %s was sealed with another secret key than this om's: "+
-				"all oms need the same file ozone.om.s3.secret.key.file", user)
+			"the secret of user %s was sealed with another secret key than this metadata server's: "+
+				"all metadata servers need the same file ozone.om.s3.secret.key.file", user)
 	}
 	secret, err := s.aead.Open(nil, sealed[head-s.aead.NonceSize():head], sealed[head:], []byte(user))
 	if err != nil {

@@ -117,7 +117,7 @@ func (s *Service) SealAccessKeys(req *ompb.Request) (*ompb.Request, error) {
 	for _, d := range req.GetChangeIam().Documents {
 		for _, k := range d.GetKeys() {
 			if k.SealedSecret != nil {
-				return nil, ozerr.New(ozerr.PermissionDenied, "only om itself sets sealed secrets")
+				return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself sets sealed secrets")
 			}
 			if k.Secret == "" {
 				continue

@@ -20,7 +20,7 @@ const FileName = "admin.key"
 
 // howTo explains how to configure the path of the key.
 const howTo = "-D ozone.admin.key.file=FILE or OZONE_ADMIN_KEY_FILE=FILE names a copy of " + FileName +
-	", which om made at its first secure start"
+	", which the metadata server made at its first secure start"
 
 // Load returns the admin key for all programs except om. It returns nil in open mode, and an
 // error if there is no key in secure mode.

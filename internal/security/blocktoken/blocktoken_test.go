@@ -63,7 +63,7 @@ func TestVerify(t *testing.T) {
 		{"expired", read, readUse, soon.Add(Skew + 1), "expired"},
 		{"om's clock is ahead", read, readUse, now.Add(-Skew), ""},
 		{"unknown key", NewMinter(tokenKey(3, 2)).Read(block(5, 7), "", soon), readUse, now, "not known"},
-		{"the secret of another key", NewMinter(tokenKey(1, 2)).Read(block(5, 7), "", soon), readUse, now, "not made by om"},
+		{"the secret of another key", NewMinter(tokenKey(1, 2)).Read(block(5, 7), "", soon), readUse, now, "not made by the metadata server"},
 		{"the other key", NewMinter(tokenKey(1, 1)).Read(block(5, 7), "", soon), readUse, now, ""},
 	} {
 		err := keys.Verify(c.token, c.use, c.at)

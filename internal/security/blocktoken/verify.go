@@ -115,7 +115,7 @@ func (k *Keys) open(token []byte) (*dnpb.BlockToken, error) {
 			Err: ErrUnknownKey}
 	}
 	if !hmac.Equal(mac, known.sum(make([]byte, 0, sha256.Size), said)) {
-		return nil, refused("it was not made by om, or changed")
+		return nil, refused("it was not made by the metadata server, or changed")
 	}
 	return &t, nil
 }
