@@ -146,7 +146,11 @@ func TestSingleSignOnPolicies(t *testing.T) {
 
 	impostor := company.Token("k1",
 		map[string]any{"email": "kilgore@kilgore.trout", "email_verified": false, "groups": "authors"})
-	s.expect(s.signOn(impostor, "").keys(), "cp FILE s/homes/kilgore@kilgore.trout/a", false)
+	for key, allowed := range map[string]bool{
+		"kilgore@kilgore.trout/a": false, "authors/a": true, "authors/locked": false,
+	} {
+		s.expect(s.signOn(impostor, "").keys(), "cp FILE s/homes/"+key, allowed)
+	}
 
 	keys := s.signOn(author, "").keys()
 	administrator := s.signOn(company.Token("k1", map[string]any{"groups": "chess, consoleAdmin"}), "").keys()
@@ -174,6 +178,20 @@ func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
 		await(t, "the past to exist", func() bool { _, ok := s.mc(signOnRoot, past); return ok })
 		s.expect(keys, "cat s/homes/"+folder+"/diary", true)
 		s.expect(keys, past, hasPast)
+	}
+}
+
+// A built-in policy that was narrowed on MinIO must not get its full rights back through an import.
+func TestSingleSignOnUsesTheImportedBuiltInPolicy(t *testing.T) {
+	t.Parallel()
+	for setting, value := range map[string]string{"claim.name": "groups", "role.policy": "readwrite"} {
+		s, company, _ := startSignOn(t, setting, value)
+		s.expect(signOnRoot, "mb s/homes", true)
+		s.expect(signOnRoot, "admin policy create s readwrite-imported FILE", true)
+		token := company.Token("k1", map[string]any{"groups": "readwrite", "email": "ann@example.com"})
+		keys := s.signOn(token, "").keys()
+		s.expect(keys, "cp FILE s/homes/ann@example.com/a", true)
+		s.expect(keys, "cp FILE s/homes/bob@example.com/a", false)
 	}
 }
 

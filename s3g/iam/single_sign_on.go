@@ -105,7 +105,7 @@ func (s *Service) signOnProof() []byte {
 // skipped, because most groups of a person have nothing to do with this store.
 func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error) {
 	for _, name := range settings.RolePolicies {
-		p := c.state.PolicyNamed(name)
+		p := c.state.signOnPolicy(name)
 		if p == nil { // it might have been the one with a Deny
 			return nil, accessDenied("The role policy %s of single sign-on does not exist.", name)
 		}
@@ -115,7 +115,7 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 		return arns, nil
 	}
 	for _, name := range policyNames(c.web.claims[settings.Claim]) {
-		if p := c.state.PolicyNamed(name); p != nil && p.claimable() {
+		if p := c.state.signOnPolicy(name); p != nil && p.claimable() {
 			arns = append(arns, p.ARN())
 		}
 	}
@@ -123,6 +123,19 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 		return nil, accessDenied("The claim %q of the identity token names no policy of this store.", settings.Claim)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(arns))), nil
+}
+
+// ImportedSuffix ends the name of the copy of a built-in policy that has another document on MinIO.
+const ImportedSuffix = "-imported"
+
+// signOnPolicy returns the policy that a name stands for, nil if there is none. Tokens still have the names of MinIO,
+// where a built-in policy may have been narrowed, so its imported copy comes first.
+func (s *State) signOnPolicy(name string) *Policy {
+	p := s.PolicyNamed(name)
+	if p != nil && p.BuiltIn() {
+		return cmp.Or(s.PolicyNamed(name+ImportedSuffix), p)
+	}
+	return p
 }
 
 // policyNames returns the names in a claim, which is a list or a text with commas. The items of a list are taken
@@ -197,8 +210,9 @@ func jwtKeys(claims map[string]any) map[string][]string {
 			keys["jwt:"+name] = []string{text}
 		}
 	}
-	if slices.Contains(claimValues(claims["email_verified"]), "false") { // it may be the address of somebody else
-		delete(keys, "jwt:email")
+	unverified := slices.Contains(claimValues(claims["email_verified"]), "false")
+	if address := keys[authz.EmailKey]; address != nil && unverified {
+		keys[authz.EmailKey] = append(address, "")
 	}
 	return keys
 }

@@ -139,10 +139,10 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 	if l.minio && l.iam && !s.allow && !s.notAction && slices.Contains(s.actions, star) {
 		s.resources = nil // MinIO ignores them
 	}
+	s.findAmbiguousKeys()
 	if l.minio {
 		return s, variablesOnMinIO(s.resources)
 	}
-	s.findTagVariables()
 	return s, s.applies(l.bucket)
 }
 

@@ -13,19 +13,19 @@ type Policy struct {
 
 // statement is an Allow or a Deny. A request must match all its elements.
 type statement struct {
-	sid          string
-	number       int // from 1, for statements without a Sid
-	allow        bool
-	minio        bool        // in MinIO's language
-	principals   *principals // nil in identity policies, which apply to the identities that have them
-	notPrincipal bool
-	actions      []string // expanded patterns in lower case
-	notAction    bool
-	resources    []pattern // of bucket policies: without the start of the ARN
-	wholeARN     bool      // resources are complete ARNs
-	notResource  bool
-	conditions   []condition
-	tagVariables []string // the names of its variables that stand for tags
+	sid           string
+	number        int // from 1, for statements without a Sid
+	allow         bool
+	minio         bool        // in MinIO's language
+	principals    *principals // nil in identity policies, which apply to the identities that have them
+	notPrincipal  bool
+	actions       []string // expanded patterns in lower case
+	notAction     bool
+	resources     []pattern // of bucket policies: without the start of the ARN
+	wholeARN      bool      // resources are complete ARNs
+	notResource   bool
+	conditions    []condition
+	ambiguousKeys []string // its variables that stand for tags, and EmailKey if the statement uses it
 }
 
 // name returns the name of the statement for the reason of a decision.
@@ -44,7 +44,7 @@ func (s *statement) matches(q *Question) (bool, naming) {
 		}
 	}
 	how := s.naming(q)
-	switch name, values := s.ambiguousVariable(q); {
+	switch name, values := s.ambiguousKey(q); {
 	case how == notNamed:
 		return false, notNamed
 	case values != nil:

@@ -218,6 +218,20 @@ func TestImportUnusualNames(t *testing.T) {
 	}
 }
 
+// The tokens of single sign-on can name a policy that no user or group has.
+func TestImportChangedBuiltInPolicyWithoutUsers(t *testing.T) {
+	s, users := newStore(t, "root"), api.NewIAM()
+	users.Policies["readonly"] = []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
+		`"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::public/*"]}]}`)
+	if left := s.loadUsers(users); left != nil {
+		t.Errorf("differences: %q", left)
+	}
+	policy := string(s.admin("GET", "info-canned-policy?name=readonly-imported", ""))
+	if !strings.Contains(policy, "public/*") {
+		t.Errorf("the imported policy: %s", policy)
+	}
+}
+
 // A key gets a policy on MinIO that cannot be copied. Accepting that must not leave the earlier copy with all rights.
 func TestImportKeyThatBecomesUnsupported(t *testing.T) {
 	s, users := newStore(t, "root"), api.NewIAM()

@@ -125,7 +125,7 @@ func (i *importer) findExtras() error {
 	policies := i.state.Policies()
 	for _, key := range slices.Sorted(maps.Keys(policies)) {
 		p := policies[key]
-		renamed := i.policies[strings.TrimSuffix(p.Name, redefined)].arn == p.ARN()
+		renamed := i.policies[strings.TrimSuffix(p.Name, iam.ImportedSuffix)].arn == p.ARN()
 		check(api.PolicyEntity, p.Name, has(i.Policies, p.Name) || p.BuiltIn() || renamed)
 	}
 	return err
@@ -177,15 +177,12 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 	return i.dryRun, nil
 }
 
-// redefined ends the name of the copy of a built-in policy that has another document on MinIO.
-const redefined = "-imported"
-
 func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	old := i.state.PolicyNamed(name)
-	if old != nil && old.BuiltIn() && !i.attached(name) {
+	text, err := exportedPolicy(document)
+	if old != nil && old.BuiltIn() && old.Document() == text && !i.attached(name) {
 		return nil
 	}
-	text, err := exportedPolicy(document)
 	denies := strings.Contains(string(document), "Deny") // perhaps
 	i.policies[name] = rights{denies: denies}
 	if err != nil {
@@ -194,8 +191,8 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	}
 	var differs map[string]bool
 	p := &iam.Policy{Name: name, Path: "/"}
-	if old != nil && old.BuiltIn() && old.Document() != text && !has(i.Policies, name+redefined) {
-		p.Name += redefined
+	if old != nil && old.BuiltIn() && old.Document() != text && !has(i.Policies, name+iam.ImportedSuffix) {
+		p.Name += iam.ImportedSuffix
 		old = i.state.PolicyNamed(p.Name)
 	}
 	if old != nil {

@@ -5,24 +5,32 @@ import "slices"
 // The names of tags have no case in AWS's language, so a variable such as ${s3:ExistingObjectTag/team} has two values
 // if an object has the tags "team" and "Team". If it then had none, adding a tag would turn off a Deny.
 
-// findTagVariables sets tagVariables.
-func (s *statement) findTagVariables() {
+// EmailKey is the condition key for the address of a user of single sign-on. An unverified address may or may not be
+// the user's, so the key then has two values: the address, and "" for no address.
+const EmailKey = "jwt:email"
+
+// findAmbiguousKeys sets ambiguousKeys.
+func (s *statement) findAmbiguousKeys() {
 	patterns := slices.Clone(s.resources)
 	for i := range s.conditions {
 		patterns = append(patterns, s.conditions[i].values...)
+		if s.conditions[i].key == EmailKey {
+			s.ambiguousKeys = []string{EmailKey}
+		}
 	}
 	for _, p := range patterns {
 		for _, v := range p.vars {
-			if stem(v.name) != v.name && !slices.Contains(s.tagVariables, v.name) {
-				s.tagVariables = append(s.tagVariables, v.name)
+			isTag := stem(v.name) != v.name
+			if (isTag || v.name == EmailKey) && !slices.Contains(s.ambiguousKeys, v.name) {
+				s.ambiguousKeys = append(s.ambiguousKeys, v.name)
 			}
 		}
 	}
 }
 
-// ambiguousVariable returns a variable for a tag that has several values in q, if there is one.
-func (s *statement) ambiguousVariable(q *Question) (name string, values []string) {
-	for _, name := range s.tagVariables {
+// ambiguousKey returns one of the ambiguousKeys that has several values in q, if there is one.
+func (s *statement) ambiguousKey(q *Question) (name string, values []string) {
+	for _, name := range s.ambiguousKeys {
 		if q.ConditionKeys != nil && q.budget().spend(stepsPerValue) {
 			if values := q.ConditionKeys.Values(name); len(values) > 1 {
 				return name, values
@@ -53,8 +61,11 @@ type withValue struct {
 
 // Values implements ConditionKeys.
 func (w withValue) Values(name string) []string {
-	if name == w.name {
-		return []string{w.value}
+	switch {
+	case name != w.name:
+		return w.others.Values(name)
+	case name == EmailKey && w.value == "":
+		return nil
 	}
-	return w.others.Values(name)
+	return []string{w.value}
 }
