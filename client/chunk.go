@@ -52,7 +52,7 @@ func newChunkPool(cfg Config) *chunkPool {
 // get returns a chunk with room for n bytes. The caller must release it.
 func (p *chunkPool) get(n int) *chunk {
 	var home *sync.Pool
-	size := n
+	size, mebibytes := n, (n+1<<20-1)>>20
 	switch {
 	case n <= p.smallSize:
 		home, size = &p.small, p.smallSize
@@ -60,8 +60,8 @@ func (p *chunkPool) get(n int) *chunk {
 		home, size = &p.usual, p.size
 	case n <= p.largeSize:
 		home, size = &p.large, p.largeSize
-	case n>>20+1 < len(p.stripes):
-		home, size = &p.stripes[n>>20+1], (n>>20+1)<<20
+	case mebibytes < len(p.stripes):
+		home, size = &p.stripes[mebibytes], mebibytes<<20
 	}
 	var c *chunk
 	if home != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/client/stripe"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -83,6 +84,10 @@ type objectReader struct {
 	err  error  // sticky
 }
 
+// parallelCells is how many cells of stripes a large transfer reads at once, so that several datanodes work in
+// parallel. Together, the cells have the size of the largest chunk.
+const parallelCells = 4
+
 // nextPiece returns the next piece to fetch, or false if there is none.
 func (r *objectReader) nextPiece() (piece, bool) {
 	for ; r.pos < r.end; r.block++ {
@@ -93,11 +98,15 @@ func (r *objectReader) nextPiece() (piece, bool) {
 		}
 		from := b.GetOffset() + r.pos - r.blockPos // in the stored block
 		last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
+		p := piece{block: b, replicas: r.list.locations[b.GetId().GetContainer()], from: from}
 		size := uint64(r.size.next(r.piece))
-		to := min(last, from/size*size+size) // aligned, so that no unit is read twice
-		r.piece = int(to - from)
-		r.pos += to - from
-		return piece{block: b, replicas: r.list.locations[b.GetId().GetContainer()], from: from, to: to}, true
+		if r.size.large && p.encoded() {
+			size = parallelCells * stripe.Cell
+		}
+		p.to = min(last, from/size*size+size) // aligned, so that no unit is read twice
+		r.piece = int(p.to - from)
+		r.pos += p.to - from
+		return p, true
 	}
 	return piece{}, false
 }

@@ -196,6 +196,27 @@ func TestAnyTwoShardsMayBeLost(t *testing.T) {
 	})
 }
 
+func TestLongReadUsesSeveralDatanodesAtOnce(t *testing.T) {
+	testenv.WithoutRace(t)
+	data := testBytes(24*mib-1, 3)
+	configure := func(cfg *Config) {
+		cfg.SetChunkSize(mib) // as a gateway does
+		cfg.LargeTransfers, cfg.HedgeAfter = 1, 5*time.Second
+	}
+	inStripeWorld(t, 5, configure, func(t *testing.T, w *stripeWorld, c *Client) {
+		mustPut(t, c, "k", data)
+		w.fail(map[int]fault{0: slow, 1: slow, 2: slow})
+		began := time.Now()
+		if mustHave(t, c, "k", data); time.Since(began) > 15*time.Second {
+			t.Errorf("24 cells that take a second each were read in %v", time.Since(began))
+		}
+		w.fail(map[int]fault{0: failBefore, 2: flipStored})
+		if got, err := get(c, "k", mib+1, 20*mib); err != nil || !bytes.Equal(got, data[mib+1:][:20*mib]) {
+			t.Errorf("a long range without two shards: %v", err)
+		}
+	})
+}
+
 // spare returns how many pieces of each block of an object could be lost.
 func (w *stripeWorld) spare(t *testing.T, c *Client, name string) (spare []int) {
 	o, err := c.GetObject(t.Context(), keyNamed(name), "")

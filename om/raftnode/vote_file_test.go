@@ -106,6 +106,16 @@ func TestVotesHaveTwoCopies(t *testing.T) {
 	}
 }
 
+func TestScrubRepairsACopyOfTheVotes(t *testing.T) {
+	logs, _ := testLog(t, voted(t), 1<<20)
+	harm(t, logs.votes.path, "LastVoteCand")
+	for _, want := range []bool{true, false} {
+		if repaired, err := logs.votes.scrub(); repaired != want || err != nil {
+			t.Errorf("repaired: %t, want %t: %v", repaired, want, err)
+		}
+	}
+}
+
 // badSectors is a file of votes in which the copies at some offsets can be neither read nor written.
 type badSectors struct {
 	*os.File
