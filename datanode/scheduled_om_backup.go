@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -64,6 +65,9 @@ func (a *backupAge) late() time.Duration {
 func (s *Server) keepBackups(ctx context.Context) {
 	pause := s.cfg.OMBackup - s.cfg.OMBackup/sharedBackup
 	s.backup.set(time.Now(), pause)
+	if chain, err := ombackup.Newest(s.backupsDir()); err == nil {
+		s.lastBackup.CompareAndSwap(nil, &chain)
+	}
 	baseDue, baseCopied := make(chan struct{}), make(chan struct{}, 1)
 	var bases sync.WaitGroup
 	defer bases.Wait()
@@ -116,21 +120,38 @@ func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) 
 		return &dnpb.ScrubBackupResponse{}, nil
 	}
 	_, err := s.copyBase(ctx)
+	if err == nil && errors.Is(damage, errNoBackup) { // the first backup was not due yet
+		return &dnpb.ScrubBackupResponse{}, nil
+	}
 	replaced := err == nil && s.verifyBackup() == nil
 	return &dnpb.ScrubBackupResponse{Damage: errors.Join(damage, err).Error(), Replaced: replaced}, nil
 }
 
-// verifyBackup reads the newest base and all its changes, and returns the damage.
+// errNoBackup means that this datanode has had no backup since its start.
+var errNoBackup = errors.New("there is no backup")
+
+// verifyBackup reads the newest base and all its changes. It returns the damage, or errNoBackup.
 func (s *Server) verifyBackup() error {
 	dir := s.backupsDir()
 	if dir == "" || s.cfg.OMBackup == 0 {
 		return nil
 	}
+	known := s.lastBackup.Load()
 	chain, err := ombackup.Newest(dir)
-	if err != nil { // copyChanges finds that too
-		return nil
+	if err == nil {
+		err = chain.Verify()
 	}
-	if err = chain.Verify(); err != nil {
+	if known != nil && filepath.Dir(known.Base.Path) == dir { // the remaining files do not show a deletion
+		_, noBase := os.Stat(known.Base.Path)
+		_, noChanges := os.Stat(known.Last.Path)
+		err = cmp.Or(noBase, noChanges, err)
+	}
+	switch {
+	case err == nil:
+		s.lastBackup.CompareAndSwap(known, &chain)
+	case errors.Is(err, ombackup.ErrNeedsBase) && !errors.Is(err, ombackup.ErrDamaged):
+		return errNoBackup
+	default:
 		s.log.Error().Err(err).Msg("this datanode's backup of the metadata is damaged, so it copies a new one")
 	}
 	return err
@@ -164,7 +185,9 @@ func (s *Server) copyChanges(ctx context.Context) (long bool, err error) {
 		if path == "" {
 			return false, err
 		}
-		if chain.Last = h; h.Index >= acknowledged {
+		chain.Last = ombackup.File{Path: path, Header: h}
+		s.lastBackup.Store(new(chain))
+		if h.Index >= acknowledged {
 			return chain.Long(backupShare * s.cfg.OMBackup), nil
 		}
 	}
@@ -184,10 +207,12 @@ func (s *Server) copyBase(ctx context.Context) (string, error) {
 		return "", err
 	}
 	oms, acknowledged := s.backupSources(ctx)
-	path, _, err := s.fetchBackup(ctx, oms, &ompb.GetBackup{AtLeast: acknowledged}, dir)
+	path, h, err := s.fetchBackup(ctx, oms, &ompb.GetBackup{AtLeast: acknowledged}, dir)
 	if err != nil {
 		return "", err
 	}
+	base := ombackup.File{Path: path, Header: h}
+	s.lastBackup.Store(&ombackup.Chain{Base: base, Last: base})
 	return path, ombackup.Prune(dir, keptBackups)
 }
 

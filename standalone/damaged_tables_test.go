@@ -137,26 +137,46 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 
 // The only om has nothing but this backup to recover from.
 func TestCheckReplacesADamagedMetadataBackup(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	copies := filepath.Join(dir, "datanode-1", "om-backup")
 	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "1h"})})
 	openBucket(t, c)
-	base, _, err := ombackup.Fetch(t.Context(), c.om, &ompb.GetBackup{}, copies, nil)
+	for name, damage := range map[string]func(base, changes string) error{
+		"truncated base":  func(base, _ string) error { return os.Truncate(base, 300) },
+		"empty base":      func(base, _ string) error { return os.Truncate(base, 0) },
+		"bad header":      func(base, _ string) error { return flipBit(base, 2) },
+		"deleted base":    func(base, _ string) error { return os.Remove(base) },
+		"deleted folder":  func(_, _ string) error { return os.RemoveAll(copies) },
+		"empty changes":   func(_, changes string) error { return os.Truncate(changes, 0) },
+		"deleted changes": func(_, changes string) error { return os.Remove(changes) },
+	} {
+		base, changes := backUpMetadata(t, c, copies)
+		mustPassCheck(t, c)
+		if err := damage(base, changes); err != nil {
+			t.Fatal(err)
+		}
+		report := runCheck(t, c, client.CheckOptions{ReadData: true})
+		if !report.Passed || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Text, base) {
+			t.Errorf("%s: the report should pass and name the backup: %v", name, report)
+		}
+		if _, _, _, err := ombackup.Find(copies); err != nil {
+			t.Errorf("%s: after the check: %v", name, err)
+		}
+	}
+}
+
+// backUpMetadata writes a base and a file of changes to dir.
+func backUpMetadata(t *testing.T, c *Cluster, dir string) (base, changes string) {
+	t.Helper()
+	base, h, err := ombackup.Fetch(t.Context(), c.om, &ompb.GetBackup{}, dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	info, err := os.Stat(base)
-	if err != nil {
+	do(t, "PUT", c.Endpoint()+"/bucket/change", nil)
+	since := &ompb.GetBackup{Have: h.Index, Term: h.Term, Cluster: h.Cluster}
+	if changes, _, err = ombackup.Fetch(t.Context(), c.om, since, base+".changes", nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(base, info.Size()-1); err != nil {
-		t.Fatal(err)
-	}
-	report := runCheck(t, c, client.CheckOptions{ReadData: true})
-	if !report.Passed || len(report.Findings) != 1 || !strings.Contains(report.Findings[0].Text, base) {
-		t.Errorf("the report should pass and name the backup: %v", report)
-	}
-	if _, _, _, err := ombackup.Find(copies); err != nil {
-		t.Errorf("after the check: %v", err)
-	}
+	return base, changes
 }

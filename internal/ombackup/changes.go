@@ -30,8 +30,8 @@ const (
 	baseKept  = 7 * 24 * time.Hour
 )
 
-// ErrNeedsBase means that om cannot continue a backup.
-var ErrNeedsBase = errors.New("the metadata server does not have the changes since the last backup")
+// ErrNeedsBase means that there is no intact backup, or that om no longer has the changes since then.
+var ErrNeedsBase = errors.New("the last backup cannot be continued")
 
 // ChangesPart returns the response with a file of changes.
 func ChangesPart(h Header, changes []byte) (*ompb.BackupPart, error) {
@@ -43,22 +43,28 @@ func ChangesPart(h Header, changes []byte) (*ompb.BackupPart, error) {
 // Chain is a base and the end of its changes.
 type Chain struct {
 	Base File
-	Last Header // that of the base if there are no changes
+	Last File // the base if there are no changes
 }
 
 // Newest returns the chain of the newest base in dir. It returns ErrNeedsBase if there is none that can be continued.
+// The error also wraps ErrDamaged if damage is the reason.
 func Newest(dir string) (c Chain, err error) {
 	all, err := List(dir)
 	if err != nil || len(all) == 0 {
 		return c, cmp.Or(err, ErrNeedsBase)
 	}
+	for _, f := range all {
+		if f.Format == 0 { // this base may have been the newest
+			return c, damaged(f.Path, fmt.Errorf("its header is unreadable, so %w", ErrNeedsBase))
+		}
+	}
 	c.Base = all[len(all)-1]
 	files, err := chainOf(c.Base.Path)
-	if err == nil {
-		c.Last, err = readHeaderOf(files[len(files)-1])
+	if c.Last.Path = files[len(files)-1]; err == nil {
+		c.Last.Header, err = readHeaderOf(c.Last.Path)
 	}
 	if errors.Is(err, ErrDamaged) {
-		return c, ErrNeedsBase
+		return c, fmt.Errorf("%w, so %w", err, ErrNeedsBase)
 	}
 	return c, err
 }

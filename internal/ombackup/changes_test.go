@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -123,5 +124,29 @@ func TestNewBaseIsDue(t *testing.T) {
 func TestOlderOMHasNoChanges(t *testing.T) {
 	if _, _, err := Fetch(t.Context(), newFakeOM(t), &ompb.GetBackup{Have: 3, Term: 1}, t.TempDir(), nil); !errors.Is(err, ErrNeedsBase) {
 		t.Error(err)
+	}
+}
+
+// No flipped bit makes an old base the newest, or keeps a damaged base in the place of an intact one.
+func TestAFlippedBitDisplacesNoBackup(t *testing.T) {
+	dir := t.TempDir()
+	oldest, middle, newest := writeChain(t, dir, 10)[0], writeChain(t, dir, 20)[0], writeChain(t, dir, 25)[0]
+	whole, err := os.ReadFile(middle)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for bit := range 8 * len(whole) {
+		flipped := slices.Clone(whole)
+		flipped[bit/8] ^= 1 << (bit % 8)
+		if err := os.WriteFile(middle, flipped, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if c, err := Newest(dir); err == nil && c.Base.Path != newest {
+			t.Fatalf("bit %d: the newest base is %s", bit, c.Base.Path)
+		}
+		err := Prune(dir, 2)
+		if left, _ := filepath.Glob(dir + "/*"); err != nil || !slices.Equal(left, []string{oldest, newest}) {
+			t.Fatalf("bit %d: %v are left, %v", bit, left, err)
+		}
 	}
 }

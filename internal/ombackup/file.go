@@ -5,7 +5,7 @@
 //
 //	magic    "OZBACKUP"
 //	u32      length of the header
-//	header   JSON, see Header
+//	header   JSON, see Header; its first member, "Sum", is the CRC32C of the bytes after that member
 //	stream   om/table's export, or changes (see om/raftnode's Unpack), compressed with zstd
 //	end      "OZBACKND", u64 bytes before the end, CRC32C u32 of all before it
 //
@@ -15,6 +15,7 @@ package ombackup
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -65,6 +66,7 @@ func Write(w io.Writer, h Header, export func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
+	head = append(headerSum(head[1:]), head[1:]...)
 	out := &summed{w: w}
 	head = append(binary.BigEndian.AppendUint32([]byte(magic), uint32(len(head))), head...)
 	if _, err := out.Write(head); err != nil {
@@ -80,6 +82,16 @@ func Write(w io.Writer, h Header, export func(io.Writer) error) error {
 	end := binary.BigEndian.AppendUint64([]byte(endMagic), out.n)
 	_, err = w.Write(binary.BigEndian.AppendUint32(end, out.sum))
 	return err
+}
+
+// headerSum returns the beginning of a header that continues with rest. Backups are sorted and continued by their
+// headers alone, so a header needs its own checksum.
+func headerSum(rest []byte) []byte { return fmt.Appendf(nil, `{"Sum":"%08x",`, crc32c.Sum(rest)) }
+
+// matchesSum reports whether a header has the right checksum. Headers without one begin with the format instead.
+func matchesSum(header []byte) bool {
+	rest := header[min(len(headerSum(nil)), len(header)):]
+	return bytes.HasPrefix(header, headerSum(rest)) || bytes.HasPrefix(header, []byte(`{"Format":`))
 }
 
 // summed computes the length and the CRC32C of the written bytes.
@@ -212,6 +224,9 @@ func readHeader(r io.Reader) (h Header, err error) {
 	}
 	switch h.Format {
 	case dataformat.Version:
+		if !matchesSum(body) {
+			return h, errors.New("the checksum of its header differs")
+		}
 		return h, nil
 	case dataformat.Older:
 		return h, dataformat.ErrOlder

@@ -16,7 +16,7 @@ type File struct {
 	Header
 }
 
-// List returns the backups in dir, oldest first. It does not verify them. Backups of one cluster are
+// List returns the backups in dir, oldest first. It verifies only their headers. Backups of one cluster are
 // sorted by recovery and raft index, not by date: otherwise an old backup could appear to be the
 // newest, if a clock was fast.
 func List(dir string) (files []File, err error) {
@@ -42,8 +42,8 @@ func List(dir string) (files []File, err error) {
 	return files, nil
 }
 
-// Prune removes all backups in dir except the newest n with their changes, and the files of interrupted copies.
-// Backups from before a recovery are counted separately: if the wrong backup was restored, the
+// Prune removes all backups in dir except the newest n intact ones with their changes, and the files of interrupted
+// copies. Backups from before a recovery are counted separately: if the wrong backup was restored, the
 // right one still exists.
 func Prune(dir string, n int) error {
 	all, err := List(dir)
@@ -56,7 +56,7 @@ func Prune(dir string, n int) error {
 	}
 	kept := map[uint64]int{} // by recovery
 	for _, f := range slices.Backward(all) {
-		if f.Format == 0 || kept[f.Recovery] == n {
+		if f.Format == 0 || kept[f.Recovery] == n || (len(all) > n && isCorrupt(f.Path)) {
 			remove = append(remove, f.Path)
 			continue
 		}
@@ -68,6 +68,13 @@ func Prune(dir string, n int) error {
 		}
 	}
 	return nil
+}
+
+// isCorrupt reports whether a file has wrong content. A read that fails may succeed later, so it does not count.
+func isCorrupt(path string) bool {
+	_, err := Verify(path)
+	_, unreadable := errors.AsType[*os.PathError](err)
+	return errors.Is(err, ErrDamaged) && !unreadable
 }
 
 // Find returns the newest complete backup at path, which is a file or a directory. That may be a file of changes.
@@ -95,8 +102,8 @@ func Find(path string) (found string, h Header, skipped []error, err error) {
 	for _, f := range slices.Backward(all) {
 		files, unlisted := chainOf(f.Path)
 		// The changes of an older base reach further until those of a new one have caught up.
-		if end, _ := readHeaderOf(files[len(files)-1]); found != "" &&
-			(f.Cluster != h.Cluster || f.Recovery != h.Recovery || end.Index <= h.Index) {
+		if end, err := readHeaderOf(files[len(files)-1]); found != "" &&
+			(f.Cluster != h.Cluster || f.Recovery != h.Recovery || (err == nil && end.Index <= h.Index)) {
 			continue
 		}
 		last, reached, err := verifyChain(files)
