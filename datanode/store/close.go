@@ -145,7 +145,10 @@ func (c *container) stop(ctx context.Context) error {
 	if state == dnpb.ContainerState_CLOSING {
 		dirty = true // the state is stored in the checkpoint only
 	}
-	if broken == nil && dirty && state != dnpb.ContainerState_UNHEALTHY {
+	if c.disk.usable() == nil && c.lostName() && c.disk.checkMark() == nil { // an unmounted disk still has its logs
+		err = ozerr.New(ozerr.DiskFailed, "blocks of %v may be lost: another program has deleted or replaced %s",
+			c.name, fileName(c.disk, c.name, ".log"))
+	} else if broken == nil && dirty && state != dnpb.ContainerState_UNHEALTHY {
 		err = c.checkpoint(ctx, state)
 	}
 	return errors.Join(err, c.release(ozerr.New(ozerr.Unavailable, "the datanode is stopping")))

@@ -36,6 +36,7 @@ type container struct {
 	rebuildLock chan struct{} // capacity 1; held during a repair or a compaction
 	building    bool          // a new log that is not a replica yet
 	sizeStale   atomic.Bool   // allocated may be out of date
+	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
 
 	clock   *atomic.Uint64 // of the set
 	changed atomic.Uint64  // the clock at the last change to report

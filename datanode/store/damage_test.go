@@ -231,6 +231,48 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// onlyLog returns the path of the log of container 1.
+func onlyLog(t *testing.T, mem *vfstest.Mem) string {
+	t.Helper()
+	for _, dir := range []string{"/d1/containers", "/d2/containers"} {
+		if names, _ := mem.List(dir); len(names) > 0 {
+			return dir + "/0000000000000001.log"
+		}
+	}
+	t.Fatal("there is no log")
+	return ""
+}
+
+// Synced records are damaged, another block is acknowledged, and the power fails before a mark or a checkpoint.
+func TestDamageIsNotTakenForTheEndOfTheLog(t *testing.T) {
+	const header, size = 4096, 200
+	for name, harm := range map[string]func(rest []byte){
+		"flipped bit": func(rest []byte) { rest[0] ^= 1 },
+		"zeros":       func(rest []byte) { clear(rest[:min(512, len(rest))]) },
+	} {
+		for at := header; at < header+2*size; at++ {
+			mem := vfstest.NewMem(0)
+			s := memSet(t, mem)
+			keep(t, s, block(1, 1), bytesFor(1, size))
+			keep(t, s, block(1, 2), bytesFor(2, size))
+			content, err := vfs.ReadFile(mem, onlyLog(t, mem), 1<<20)
+			must(t, err)
+			harm(content[at:])
+			f, err := mem.OpenWrite(onlyLog(t, mem))
+			must(t, err)
+			_, err = f.WriteAt(content, 0)
+			must(t, errors.Join(err, f.Close()))
+			keep(t, s, block(1, 3), bytesFor(3, size))
+
+			s = memSet(t, mem.Crash(rand.New(rand.NewPCG(1, uint64(at)))))
+			holds(t, s, block(1, 3), bytesFor(3, size))
+			if first(s.Reports(0))[0].Blocks != 3 && !isUnhealthy(s) {
+				t.Fatalf("%s at %d: a healthy log lacks blocks", name, at)
+			}
+		}
+	}
+}
+
 func isUnhealthy(s *store.Set) bool {
 	reports, _, _ := s.Reports(0)
 	for _, r := range reports {

@@ -91,6 +91,8 @@ func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 // removeLocked removes a container permanently. The caller has locked the id and holds
 // appendLock.
 func (s *Set) removeLocked(c *container) error {
+	c.retiring.Store(true)
+	defer c.retiring.Store(false)
 	if err := erase(c.disk, c.name); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "removing container %d", c.id)
 	}

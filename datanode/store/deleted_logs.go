@@ -14,24 +14,32 @@ import (
 // errDeleted means that the open log is not the file that the next start would find.
 var errDeleted = errors.New("another program has deleted or replaced its file; it can be read only until the next stop")
 
-// checkName returns errDeleted if the log has lost its name. Other errors say nothing about that, and are left to the
-// checks of the disk. The caller holds appendLock, so this datanode does not replace or remove the log.
+// lostName reports whether another program has deleted or replaced the log. A lookup that fails says nothing about
+// that, and is left to the checks of the disk.
+func (c *container) lostName() bool {
+	suffix := ".log"
+	if c.isBuilding() {
+		suffix = ".new"
+	}
+	has, err := c.file.HasName(fileName(c.disk, c.name, suffix))
+	return err == nil && !has && !c.retiring.Load() && !c.isStopped() // in the order in which a log is retired
+}
+
+// checkName returns errDeleted if a log that counts as healthy has lost its name.
 func (c *container) checkName() error {
-	c.mu.RLock()
-	skip := c.stopped || c.state == dnpb.ContainerState_UNHEALTHY
-	c.mu.RUnlock()
-	if skip || c.disk.usable() != nil {
-		return nil
-	}
-	f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".log"))
-	if notExist(err) {
+	if c.healthy() && c.disk.usable() == nil && c.lostName() {
 		return errDeleted
-	} else if err != nil {
-		return nil
 	}
-	defer f.Close()
-	named, errNamed := f.Identity()
-	if own, err := c.file.Identity(); err == nil && errNamed == nil && named != own {
+	return nil
+}
+
+// syncFile syncs the log, and fails if the next start would not find the synced bytes.
+func (c *container) syncFile() error {
+	if err := c.file.Sync(); err != nil {
+		return err
+	}
+	if c.lostName() {
+		c.disk.lostLog.Store(true)
 		return errDeleted
 	}
 	return nil

@@ -46,6 +46,7 @@ type disk struct {
 	spareRecords sync.Pool    // for runs
 
 	hung        chan struct{} // closed when the disk is known to hang
+	lostLog     atomic.Bool   // a sync has found its log deleted, so Maintain looks up the other logs
 	maintaining atomic.Bool
 	checking    atomic.Bool
 	checkTurn   ticks.Mutex               // checks and probes use the same file

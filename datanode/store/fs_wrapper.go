@@ -166,10 +166,10 @@ func (f monitoredFile) Size() (int64, error) {
 	return n, f.d.noteReadError(err)
 }
 
-func (f monitoredFile) Identity() (any, error) {
+func (f monitoredFile) HasName(name string) (bool, error) {
 	defer f.d.startOp()()
-	id, err := f.File.Identity()
-	return id, f.d.noteReadError(err)
+	has, err := f.File.HasName(name)
+	return has, f.d.noteReadError(err)
 }
 
 func (f monitoredFile) PunchHole(off, n int64) error {

@@ -32,6 +32,9 @@ func (s *Set) Maintain(ctx context.Context, now time.Time) error {
 // maintainDisk maintains the containers of one disk.
 func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now time.Time) error {
 	var errs []error
+	if d.lostLog.Swap(false) {
+		errs = append(errs, s.markDeleted(ctx, d))
+	}
 	for _, c := range all {
 		if c.disk != d {
 			continue
@@ -39,8 +42,6 @@ func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now t
 		closed, err := c.maintain(ctx, now)
 		if closed {
 			err = s.removeIfEmpty(ctx, c)
-		} else if errors.Is(err, errDeleted) {
-			err = s.markDeleted(ctx, d)
 		}
 		errs = append(errs, err, s.expireQuarantine(ctx, c, now))
 	}
@@ -48,7 +49,7 @@ func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now t
 }
 
 // maintain drops idle blocks, continues with closing, and marks the end of a log without
-// new writes as durable. It reports whether the container has closed. After a write, the error may be errDeleted.
+// new writes as durable. It reports whether the container has closed.
 func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, err error) {
 	if err := c.lockAppend(ctx); err != nil {
 		return false, err
@@ -60,8 +61,6 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 	switch left := c.dropIdle(now); {
 	case broken != nil:
 		return false, nil
-	case (c.sizeStale.Load() || state == dnpb.ContainerState_CLOSING) && c.checkName() != nil:
-		return false, errDeleted
 	case state == dnpb.ContainerState_CLOSING && left == 0:
 		err = c.finishClose(ctx)
 		return err == nil, err

@@ -86,6 +86,10 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 	if err := s.finishLog(ctx, c, old); err != nil {
 		return err
 	}
+	if old != nil {
+		old.retiring.Store(true)
+		defer old.retiring.Store(false)
+	}
 	failpoint.Hit("dn/before-swap")
 	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".new"), fileName(c.disk, c.name, ".log")); err != nil {
 		return ozerr.Wrap(diskCode(err), err, "naming the new log of container %d", c.id)

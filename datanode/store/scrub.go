@@ -180,11 +180,7 @@ func (x *Scrubber) pass(ctx context.Context) error {
 
 // verifyName checks that the open log, which the scrubber reads, is still the file on the disk.
 func (x *Scrubber) verifyName(ctx context.Context, c *container) error {
-	if err := c.lockAppend(ctx); err != nil {
-		return err
-	}
-	err := c.checkName()
-	if c.unlockAppend(); err != nil {
+	if c.checkName() != nil {
 		return x.s.markDeleted(ctx, x.disk)
 	}
 	return nil

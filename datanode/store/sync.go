@@ -129,7 +129,7 @@ func (c *container) syncLoop() {
 func (c *container) sync(from, step int64) (target int64, err error) {
 	for ; ; from += step {
 		if target = c.logEnd(); target-from <= step {
-			return target, c.file.Sync()
+			return target, c.syncFile()
 		}
 		_ = c.file.Writeback(from+step, step) // a hint that keeps the disk busy
 		if err := c.file.WriteOut(from, step); err != nil {

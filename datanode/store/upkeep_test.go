@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -287,6 +288,7 @@ func TestDeletedLogs(t *testing.T) {
 				must(t, harm(dir+"/containers"))
 				switch by {
 				case "write":
+					refusesWrite(t, s, block(2, 3))
 					must(t, s.Maintain(ctx, time.Now()))
 				case "scrub":
 					must(t, s.Scrubber(dir, unbounded).Pass(ctx))
@@ -330,9 +332,33 @@ func TestDeletedLogsOfAnUnmountedDisk(t *testing.T) {
 	must(t, os.WriteFile(dir+"/mark", nil, 0o600))
 	keep(t, s, block(1, 1), bytesFor(1, 3000))
 	must(t, os.Rename(dir, dir+".away"))
+	refusesWrite(t, s, block(1, 2))
 	_ = s.Maintain(ctx, time.Now()) // it may say so
 	if _, err := os.Stat(dir); err == nil || len(s.CheckRequests()) == 0 {
 		t.Errorf("the folder: %v; %d checks were requested", err, len(s.CheckRequests()))
+	}
+}
+
+func refusesWrite(t *testing.T, s *store.Set, id *commonpb.BlockID) {
+	t.Helper()
+	data := bytesFor(id.Local, 3000)
+	if err := s.Write(ctx, commitReq(id, 0, data, data), data); !errors.Is(err, ozerr.DiskFailed) {
+		t.Errorf("a write to a log that the next start would not find: %v", err)
+	}
+}
+
+func TestAStopWithADeletedLogFails(t *testing.T) {
+	for _, noticed := range []bool{false, true} {
+		mem := vfstest.NewMem(0)
+		s := memSet(t, mem)
+		keep(t, s, block(1, 1), bytesFor(1, 3000))
+		must(t, mem.Remove(onlyLog(t, mem)))
+		if noticed {
+			refusesWrite(t, s, block(1, 2))
+		}
+		if s.Close(ctx) == nil {
+			t.Errorf("the stop has lost a block without an error (noticed before: %v)", noticed)
+		}
 	}
 }
 
@@ -345,8 +371,9 @@ func TestLogIsMovedBack(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, s.Close(ctx)) }()
 	keep(t, s, block(1, 1), bytesFor(1, 3000))
-	must(t, os.Rename(log, dir+"/away"))
 	keep(t, s, block(1, 2), bytesFor(2, 3000))
+	must(t, os.Rename(log, dir+"/away"))
+	refusesWrite(t, s, block(1, 3))
 	if must(t, s.Maintain(ctx, time.Now())); !isUnhealthy(s) {
 		t.Fatal("the datanode has not noticed it")
 	}

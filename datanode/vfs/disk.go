@@ -128,11 +128,22 @@ func (d diskFile) Size() (int64, error) {
 	return d.Seek(0, io.SeekEnd)
 }
 
-// Identity implements File with the device and the inode.
-func (d diskFile) Identity() (any, error) {
-	var st unix.Stat_t
-	err := d.control("fstat", func(fd int) error { return unix.Fstat(fd, &st) })
-	return [2]any{st.Dev, st.Ino}, err
+// HasName implements File by comparing the devices and the inodes.
+func (d diskFile) HasName(name string) (same bool, err error) {
+	err = d.control("stat", func(fd int) (err error) {
+		same, err = sameFile(fd, name)
+		return err
+	})
+	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) {
+		return false, nil
+	}
+	return same, err
+}
+
+func sameFileByStat(fd int, name string) (bool, error) {
+	var own, named unix.Stat_t
+	err := errors.Join(unix.Fstat(fd, &own), unix.Stat(name, &named))
+	return own.Dev == named.Dev && own.Ino == named.Ino, err
 }
 
 // Allocated implements File with fstat(2), which counts in units of 512 bytes.

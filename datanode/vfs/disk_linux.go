@@ -27,6 +27,16 @@ func open(name string, flag int) (*os.File, error) {
 	return f, err
 }
 
+// sameFile uses statx(2), which can leave out the timestamps; see Size. Old kernels and some sandboxes refuse statx.
+func sameFile(fd int, name string) (bool, error) {
+	var own, named unix.Statx_t
+	if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_INO, &own) != nil ||
+		unix.Statx(unix.AT_FDCWD, name, 0, unix.STATX_INO, &named) != nil {
+		return sameFileByStat(fd, name)
+	}
+	return own.Dev_major == named.Dev_major && own.Dev_minor == named.Dev_minor && own.Ino == named.Ino, nil
+}
+
 func (d diskFile) ReadCached(p []byte, off int64) (n int, err error) {
 	err = d.control("preadv2", func(fd int) (err error) {
 		n, err = unix.Preadv2(fd, [][]byte{p}, off, unix.RWF_NOWAIT)

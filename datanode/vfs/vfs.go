@@ -68,8 +68,8 @@ type File interface {
 	Truncate(size int64) error
 	// Size returns the length.
 	Size() (int64, error)
-	// Identity returns a comparable value that is equal for two open files only if they are the same file.
-	Identity() (any, error)
+	// HasName reports whether opening name would open this file.
+	HasName(name string) (bool, error)
 	// PunchHole erases the range, which reads as zeros from then on, and frees the whole 4 KiB pages in it.
 	// If the file system cannot free them, it overwrites them.
 	PunchHole(off, n int64) error

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"bytes"
 	"os"
 	"testing"
 )
@@ -94,5 +95,28 @@ func TestARecoveryForgetsTheTables(t *testing.T) {
 	s.must(err)
 	if s.starts(); s.set.Tables() != "" {
 		t.Errorf("the tables are %q", s.set.Tables())
+	}
+}
+
+// Damage to one copy loses no record, not even the last. Without another copy, a later record shows the damage.
+func TestDamageIsNotTakenForTheEndOfTheJournal(t *testing.T) {
+	var synced []byte
+	for index := range uint64(3) {
+		synced = appendRecord(synced, logName(1), index+1, bytes.Repeat([]byte("x"), 300))
+	}
+	for name, harm := range map[string]func(rest []byte){
+		"flipped bit": func(rest []byte) { rest[0] ^= 1 },
+		"zeros":       func(rest []byte) { clear(rest[:min(512, len(rest))]) },
+	} {
+		for at := range synced {
+			bad := bytes.Clone(synced)
+			harm(bad[at:])
+			if m, damaged := merge(logName(1), [][]byte{bad, synced}); damaged || !bytes.Equal(m.content, synced) {
+				t.Fatalf("%s at %d: two copies end with entry %d, damaged: %v", name, at, m.last, damaged)
+			}
+			if m, damaged := merge(logName(1), [][]byte{appendRecord(bad, logName(1), 4, nil)}); !damaged {
+				t.Fatalf("%s at %d: the only copy ends with entry %d", name, at, m.last)
+			}
+		}
 	}
 }

@@ -48,7 +48,15 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	return c, nil
 }
 
-func (f *memFile) Identity() (any, error) { return f.node, f.check("stat", false) }
+func (f *memFile) HasName(name string) (bool, error) {
+	if err := f.check("stat", false); err != nil {
+		return false, err
+	}
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	named, _ := f.fs.lookup("stat", name)
+	return named == f.node, nil
+}
 
 // ReadCached treats all bytes as uncached, so that reads wait for the simulated disk.
 func (*memFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCached }
