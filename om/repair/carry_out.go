@@ -91,6 +91,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 		Shard:     uint32(s.subject().id),
 		Locals:    s.locals,
 		Verify:    s.locals != nil,
+		Missing:   m.missing.of(s.container),
 	}
 	for _, from := range s.sources {
 		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.shard))
