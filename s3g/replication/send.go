@@ -95,7 +95,10 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		case err != nil:
 			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
 		case v.isCopy(remote):
-			return 0, v.sendAttributes(ctx, remote)
+			if err := v.sendAttributes(ctx, remote); err != nil || !v.scanned {
+				return 0, err
+			}
+			return v.repairCopy(ctx, remote)
 		case v.HasID():
 			// The version was replaced under the same id at one of the two sites. The target may have
 			// the only genuine copy.
@@ -118,6 +121,19 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		}
 	}
 	return 0, err
+}
+
+// repairCopy reads a copy, and sends the version again if the target has lost the content. An object with another ETag
+// is never replaced, because it may have other content that is unreadable only for the moment.
+func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent int64, _ error) {
+	damage := v.readCopy(ctx, v.remote, remote, v.knownSums())
+	if !errors.Is(damage, errDamaged) || remote.ETag != v.ETag {
+		return 0, damage
+	}
+	if err := v.copy(ctx); err != nil {
+		return 0, fmt.Errorf("%w, and it was not replaced: %s", damage, s3client.Describe(err))
+	}
+	return v.Size, v.readCopy(ctx, v.remote, remote, v.knownSums()) // the target may have kept its own version
 }
 
 // addMarker adds the delete marker unless the target has it. MinIO removes a marker that it gets a second time.

@@ -252,6 +252,21 @@ func TestWhatCountsAsACopy(t *testing.T) {
 	})
 }
 
+// The copies of this target stay damaged, even after a write.
+func TestScanReadsEachCopy(t *testing.T) {
+	copied, versioned, lost := (*scene).copied, (*scene).versioned, targetAnswers("GET", 500)
+	knownSum := func(s *scene) { s.object.ETag = fmt.Sprintf("%x", md5.Sum([]byte("OURS"))) }
+	encrypted := targetHas(s3client.EncryptionHeader, "AES256")
+	checkScenes(t, []sceneCase{
+		{"lost content", "PUT failed", preparations{copied, lost}},
+		{"short content", "PUT failed", preparations{copied, func(s *scene) { s.content = "OU" }}},
+		{"wrong content", "PUT failed", preparations{knownSum, copied}},
+		{"a locked version", "PUT failed", preparations{copied, versioned, lost, targetAnswers("PUT", 403)}},
+		{"a forbidden read", "failed", preparations{copied, targetAnswers("GET", 403)}},
+		{"another ETag and other content", "failed", preparations{knownSum, versioned, encrypted}},
+	})
+}
+
 // A change here replaces the tags and the legal hold at the target. A scan does not.
 func TestTagsAndLegalHoldsOfACopy(t *testing.T) {
 	copied, changed := (*scene).copied, func(s *scene) { s.change.Scanned = false }

@@ -40,8 +40,8 @@ type verifier struct {
 	reading   ticks.Mutex // held while content of the source is read, which needs large buffers
 }
 
-// Verify returns an error if the target is not what its rules make of the source. It lists both buckets, asks the
-// target about each version, and changes nothing. Call it when no change waits; the target must have its secret.
+// Verify returns an error if the target is not what its rules make of the source. It lists both buckets, reads each
+// version at the target, and changes nothing. Call it when no change waits; the target must have its secret.
 // Later changes may be under way in either direction, so a difference counts only if it lasts for patience.
 func Verify(ctx context.Context, source Source, t client.Target, patience time.Duration) error {
 	v := &verifier{source: source, target: t, patience: patience, lifecycle: &expiration.Config{}}

@@ -1,5 +1,5 @@
-// Mini Ozone and MinIO give a copy the ETag of its original. At other stores, and for objects that the target had
-// already, the ETag also depends on the encryption and on the sizes of the parts. Then only the content can decide.
+// An ETag shows what a target has once received, but not that the target can still return the content. The ETag may
+// also depend on the encryption and on the sizes of the parts. So only reading a copy confirms it.
 
 package replication
 
@@ -7,6 +7,8 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -18,62 +20,97 @@ import (
 const errIncomparable = refusal("the target has another ETag, and this command cannot decrypt the object to compare " +
 	`the content. "ozone replicate resync" compares it, and "ozone replicate backlog" then lists what differs`)
 
+// errDamaged is wrapped by the error for a copy whose metadata the target has, but not its content.
+var errDamaged = errors.New("the target has the object, but cannot return its content")
+
 // checkContent returns an error unless the object at the target has the content and the metadata of a version.
 func (v *verifier) checkContent(ctx context.Context, ours *version, there s3client.Version) error {
-	switch {
-	case !ours.sameForm(there) || (!there.HasID() && !ours.sameMetadata(there)):
+	if !ours.sameForm(there) || (!there.HasID() && !ours.sameMetadata(there)) {
 		return ours.difference(there)
-	case ours.ETag == there.ETag || ours.Size == 0:
-		return nil
 	}
-	parts, err := v.partsWithSums(ctx, ours)
-	if err != nil {
-		return err
+	parts := ours.knownSums()
+	if ours.ETag != there.ETag && ours.Size > 0 {
+		if err := v.completeSums(ctx, ours, parts); err != nil {
+			return err
+		}
+	}
+	err := ours.readCopy(ctx, v.remote, there, parts)
+	if errors.Is(err, errDamaged) {
+		return fmt.Errorf(`%w; "ozone replicate resync" tries to replace it`, err)
+	}
+	return err
+}
+
+// readCopy reads all of an object at the target, and compares the parts that have an MD5 sum as their ETag.
+func (v *version) readCopy(ctx context.Context, remote *s3client.Client, there s3client.Version,
+	parts []client.Part) error {
+	if v.Size == 0 {
+		return nil
 	}
 	request := there.Request(http.MethodGet, "")
 	request.Header.Set("Accept-Encoding", "identity")
-	resp, err := v.remote.Do(ctx, request)
-	if err != nil {
-		return unanswered(err)
+	resp, err := remote.Do(ctx, request)
+	if s3client.Status(err) >= http.StatusInternalServerError {
+		return fmt.Errorf("%w (%s)", errDamaged, s3client.Describe(err))
+	} else if err != nil {
+		return fmt.Errorf("the copy at the target cannot be read: %w", err)
 	}
 	defer resp.Body.Close()
+	if there.DescribedBy(resp.Header).ETag != there.ETag {
+		return errors.New("the object at the target has just been replaced")
+	}
 	for _, part := range parts {
-		if sum, err := md5Of(resp.Body, part.Size); err != nil {
-			return unanswered(err)
-		} else if sum != part.ETag {
-			return ours.difference(there)
+		switch sum, err := md5Of(resp.Body, part.Size); {
+		case err != nil:
+			return fmt.Errorf("%w (%v)", errDamaged, err)
+		case part.ETag == "" || sum == part.ETag:
+		case there.ETag == v.ETag:
+			return fmt.Errorf("%w (the bytes do not match the ETag)", errDamaged)
+		default:
+			return v.difference(there)
 		}
 	}
 	return nil
 }
 
-// partsWithSums returns the parts of a version, at least one, with their MD5 sums as ETags.
-func (v *verifier) partsWithSums(ctx context.Context, ours *version) (parts []client.Part, err error) {
-	if parts = slices.Clone(ours.stored.Parts); len(parts) == 0 {
-		parts = []client.Part{{Size: ours.Size, ETag: ours.ETag, ForeignETag: ours.stored.ForeignETag}}
+// knownSums returns the parts of a version, at least one. Each ETag is the MD5 sum of the part, or "" if it is unknown.
+func (v *version) knownSums() []client.Part {
+	parts := slices.Clone(v.stored.Parts)
+	if len(parts) == 0 {
+		parts = []client.Part{{Size: v.Size, ETag: v.ETag, ForeignETag: v.stored.ForeignETag}}
 	}
+	for i, part := range parts {
+		if len(v.md5(part.ETag, part.ForeignETag)) != hex.EncodedLen(md5.Size) {
+			parts[i].ETag = ""
+		}
+	}
+	return parts
+}
+
+// completeSums fills in the sums that knownSums has left out.
+func (v *verifier) completeSums(ctx context.Context, ours *version, parts []client.Part) (err error) {
 	var offset int64
 	for i, part := range parts {
-		if parts[i].ETag, err = v.sumOfPart(ctx, ours, part, offset); err != nil {
-			return nil, err
+		if part.ETag == "" {
+			if parts[i].ETag, err = v.sumAtSource(ctx, ours, offset, part.Size); err != nil {
+				return err
+			}
 		}
 		offset += part.Size
 	}
-	return parts, nil
+	return nil
 }
 
-// sumOfPart returns the MD5 sum of a part at the source. It reads the part unless the ETag is that sum.
-func (v *verifier) sumOfPart(ctx context.Context, ours *version, part client.Part, offset int64) (string, error) {
-	if sum := ours.md5(part.ETag, part.ForeignETag); len(sum) == hex.EncodedLen(md5.Size) {
-		return sum, nil
-	} else if ours.stored.Encryption != nil {
+// sumAtSource reads n bytes of a version, and returns their MD5 sum.
+func (v *verifier) sumAtSource(ctx context.Context, ours *version, offset, n int64) (string, error) {
+	if ours.stored.Encryption != nil {
 		return "", errIncomparable
 	}
 	v.reading.Lock()
 	defer v.reading.Unlock()
-	content := v.source.ReadObject(ctx, ours.stored, offset, part.Size)
+	content := v.source.ReadObject(ctx, ours.stored, offset, n)
 	defer content.Close()
-	return md5Of(content, part.Size)
+	return md5Of(content, n)
 }
 
 // md5Of returns the MD5 sum of the next n bytes, in the form of an ETag.

@@ -1,9 +1,13 @@
 package replication_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io/fs"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
@@ -213,4 +218,42 @@ func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
 			from.wantVerdict("")
 		})
 	}
+}
+
+// The target keeps its metadata, so it still answers HEAD with the right ETag.
+func TestLostContentIsFoundAndSentAgain(t *testing.T) {
+	t.Parallel()
+	for _, versions := range []bool{true, false} {
+		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {
+			dir := t.TempDir()
+			from, to := ozone(t).create(versions), ozone(t, ozonetest.DataDir(dir)).create(versions)
+			target := from.replicateTo(to.url)
+			from.put("key", strings.Repeat("x", 1<<20)+"the last bytes")
+			from.wantVerdict("")
+			eraseText(t, dir, "the last bytes")
+			from.wantVerdict("cannot return its content")
+			check(t, from.store.Client().ResyncTarget(from.ctx, target.Source, target.ID))
+			from.wantVerdict("")
+			wantEqual(from, to, versions)
+		})
+	}
+}
+
+// eraseText overwrites a text in the files of the datanodes below dir.
+func eraseText(t *testing.T, dir, text string) {
+	check(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if path == filepath.Join(dir, "om") {
+			return fs.SkipDir
+		} else if err != nil || !entry.Type().IsRegular() {
+			return nil // a temporary file may have vanished
+		}
+		content, _ := os.ReadFile(path)
+		at := bytes.Index(content, []byte(text))
+		if at < 0 {
+			return nil
+		}
+		file := must(os.OpenFile(path, os.O_WRONLY, 0))(t)
+		must(file.WriteAt(make([]byte, len(text)), int64(at)))(t)
+		return file.Close()
+	}))
 }
