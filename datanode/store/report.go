@@ -79,7 +79,7 @@ func (d *disk) report(used uint64) *dnpb.Disk {
 	u, room, err := d.space(true)
 	r.Capacity, r.Remaining, r.Device = u.Capacity, room, u.Device
 	if u.NoInodes { // existing containers still take data, but there will be no new ones
-		r.Remaining, r.Reason = 0, "no free inodes (df -i)"
+		r.Remaining, r.Reason = 0, dnpb.NoInodes
 	}
 	if err != nil {
 		r.Remaining, r.Reason = 0, err.Error() // not isolated yet, but not usable now

@@ -7,6 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -47,17 +48,29 @@ func space(f *Facts) *ompb.Problem {
 }
 
 func fullDisks(f *Facts) *ompb.Problem {
-	var full []string
+	full := f.disksOutOfUse(func(reason string) bool { return reason == dnpb.NoInodes })
+	return warning("disks-without-room", plural(len(full), "disk")+" without room for new data",
+		"Neither new objects nor copies of other containers can be stored there.",
+		"Delete small files that do not belong to the store.", full)
+}
+
+func unresponsiveDisks(f *Facts) *ompb.Problem {
+	disks := f.disksOutOfUse(func(reason string) bool { return reason != dnpb.NoInodes })
+	return warning("disks-unresponsive", plural(len(disks), "disk")+" not responding",
+		"Nothing new is stored there. The datanode has not declared a failure yet.",
+		"Check that the disks work and are mounted.", disks)
+}
+
+// disksOutOfUse describes the disks that have not failed, but take no data for a matching reason.
+func (f *Facts) disksOutOfUse(matches func(reason string) bool) (disks []string) {
 	for _, n := range f.Datanodes {
 		for _, d := range n.Disks {
-			if !d.Failed && d.Reason != "" && n.Health != fleet.Dead {
-				full = append(full, fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason))
+			if !d.Failed && d.Reason != "" && matches(d.Reason) && n.Health != fleet.Dead {
+				disks = append(disks, fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason))
 			}
 		}
 	}
-	return warning("disks-without-room", plural(len(full), "disk")+" without room for new data",
-		"Neither new objects nor copies of other containers can be stored there.",
-		"Remove the reason. If it is missing inodes, delete small files that do not belong to the store.", full)
+	return disks
 }
 
 func omDisk(f *Facts) *ompb.Problem {

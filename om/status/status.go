@@ -92,8 +92,8 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	for _, check := range []check{
 		restoring, paused,
 		missingObjects, lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
-		symptom(deadDatanodes), symptom(failedDisks), fullDisks, underReplicated, unconfirmedCopies,
-		shardsWithoutSpare, exposedShards, blockedConversions,
+		symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks, underReplicated,
+		unconfirmedCopies, shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,
 		lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,

@@ -94,7 +94,7 @@ func TestAssess(t *testing.T) {
 		"datanode ahead":           {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "1 datanode with a wrong clock", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
 		"datanodes behind":         {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "2 datanodes with a wrong clock", "dn1 (1) is 1m0s behind the metadata server", false},
 		"follower's disk full":     {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
-		"no inodes":                {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes" }, "1 disk without room for new data", "/d1 on dn2: no free inodes", false},
+		"no inodes":                {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without room for new data", "/d1 on dn2: no free inodes", false},
 		"metadata disk full":       {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
 		"full soon":                {func(f *Facts) { f.Growth = float64(240<<30) / (24 * 3600) }, "Space is running out", "", false},
 		"full in years":            {func(f *Facts) { f.Growth = 1000 }, "", "", false},
@@ -114,7 +114,11 @@ func TestAssess(t *testing.T) {
 		"open gateway and om": {func(f *Facts) {
 			f.OpenTo, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "open-mode", Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
 		}, "Anyone can use this store", "metadata server at 0.0.0.0:9862\ns3g at 0.0.0.0:9878", false},
+		"disk that hangs": {func(f *Facts) {
+			f.Datanodes[1].Disks[0].Reason = "no answer"
+		}, "1 disk not responding", "/d1 on dn2: no answer", false},
 		"lost disk": {func(f *Facts) {
+			f.Datanodes[1].Disks[0].Reason = "no such file or directory"
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
 		}, "1 disk lost", "/disk2", false},

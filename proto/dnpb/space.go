@@ -28,3 +28,6 @@ func (s *Space) Add(machine string, disks []*Disk) {
 		s.counted[fs] = true
 	}
 }
+
+// NoInodes is the Disk.Reason of a disk that works, but has no room for another file. All other reasons are errors.
+const NoInodes = "no free inodes (df -i)"
