@@ -143,10 +143,7 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 			if status, err = c.Status(ctx); err != nil {
 				return err
 			}
-			leaving := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving }
-			if slices.ContainsFunc(status.Disks, leaving) {
-				fmt.Fprint(s.Out, "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n\n")
-			}
+			fmt.Fprint(s.Out, unfinishedWork(status, remove != ""))
 			return printDisks(s.Out, status)
 		}),
 	}
@@ -154,6 +151,17 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 		cmd.Flags().BoolVar(&force, "force", false, "use the folder even if it has other files, or no disk of its own")
 	}
 	return cmd
+}
+
+// unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.
+func unfinishedWork(status client.ClusterStatus, removed bool) string {
+	if slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.State == client.DiskLeaving }) {
+		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n\n"
+	} else if removed || status.Safety.IncompleteContainers > 0 {
+		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
+			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"
+	}
+	return ""
 }
 
 func absolute(path string) string {

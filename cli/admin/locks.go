@@ -43,6 +43,8 @@ func newLocksListCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
+const nothingToRelease = "Nothing to release. \"ozone admin locks list\" shows who has changed locks.\n"
+
 func newLocksReleaseCommand(s *cli.Session) *cobra.Command {
 	var yes, dryRun, user bool
 	var last time.Duration
@@ -71,9 +73,10 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 			switch {
 			case err != nil:
 				return err
+			case versions == 0 && user:
+				return s.Printf(nothingToRelease)
 			case versions == 0:
-				return s.Printf("Nothing to release. \"ozone admin locks list\" shows who has changed locks.\n" +
-					"Without --user, the name stands for an access key.\n")
+				return s.Printf(nothingToRelease + "Without --user, the name stands for an access key.\n")
 			case dryRun:
 				return s.Printf("These versions would be released.\n")
 			case !yes && !cli.AskYes(s):
