@@ -60,16 +60,22 @@ func (a *assessment) noteRebuildable(n *copyCount, c *evaluation.Container, v ev
 	if c.Info.State != dnpb.ContainerState_CLOSED && !a.doubtful[c.Info.Id] && !v.LostWhileOpen && !c.Incomplete {
 		least = safety.Unconfirmed // the reports of a container that is being written always lag behind
 	}
+	excused := func(id string) bool { // nothing replaces the copies of such a datanode
+		return n.datanode(id).State == ompb.InMaintenance && v.Health != evaluation.UnderReplicated
+	}
 	group := n.copiesOf(c)
-	missing := group.Wanted
-	for _, held := range group.Copies {
-		node := n.datanode(held.Server)
-		excused := node.State == ompb.InMaintenance && v.Health != evaluation.UnderReplicated // nothing replaces it
-		if excused || (held.Condition >= least && node.Health != fleet.Dead) {
-			missing--
+	for i, held := range group.Copies {
+		if excused(held.Server) {
+			group.Copies[i].Condition = safety.Good
 		}
 	}
-	if missing > 0 {
+	conditionOf := func(id string) safety.Condition {
+		if n.datanode(id).Health == fleet.Dead && !excused(id) {
+			return safety.Gone
+		}
+		return safety.Good
+	}
+	if !group.Complete(least, conditionOf) {
 		a.rebuildable++
 	}
 }

@@ -66,6 +66,13 @@ type Group struct {
 	Wanted int // how many copies it should have
 }
 
+// Complete reports whether the group has all the copies that it should have, in the condition least or better. It
+// counts as MayFail does, but takes the condition of each server from the caller instead of a census.
+func (g Group) Complete(least Condition, conditionOf func(server string) Condition) bool {
+	find := func(id string) (string, Condition, bool) { return id, conditionOf(id), true }
+	return len(holdersOf(g, least, find)) >= g.Wanted
+}
+
 // Service is a group of servers without which requests fail, although nothing is lost.
 type Service struct {
 	Group
@@ -101,14 +108,24 @@ func newIndex(c *Census) *index {
 	return x
 }
 
-// holders returns the servers whose copies are in the condition least or better. A copy's condition is
-// capped by that of its server.
+// holders returns the positions of the servers whose copies are in the condition least or better.
 func (x *index) holders(g Group, least Condition) []int {
-	servers := make([]int, 0, len(g.Copies))
+	return holdersOf(g, least, func(id string) (int, Condition, bool) {
+		if i, known := x.positions[id]; known {
+			return i, x.Servers[i].Condition, true
+		}
+		return 0, Gone, false
+	})
+}
+
+// holdersOf returns the known servers whose copies are in the condition least or better, each once. A copy's condition
+// is capped by that of its server.
+func holdersOf[S comparable](g Group, least Condition, find func(id string) (_ S, _ Condition, known bool)) []S {
+	servers := make([]S, 0, len(g.Copies))
 	for _, c := range g.Copies {
-		i, known := x.positions[c.Server]
-		if known && min(c.Condition, x.Servers[i].Condition) >= least && !slices.Contains(servers, i) {
-			servers = append(servers, i)
+		server, condition, known := find(c.Server)
+		if known && min(c.Condition, condition) >= least && !slices.Contains(servers, server) {
+			servers = append(servers, server)
 		}
 	}
 	return servers
