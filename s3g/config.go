@@ -90,7 +90,6 @@ func (c *Config) Validate() error {
 func FromConf(c *conf.Config) (cfg Config, err error) {
 	cfg = DefaultConfig()
 	c.Fill(&cfg)
-	cfg.StopTimeout = c.Duration("mini.stop.timeout") / 2 // the other half is for the logs and the last backup
 	cfg.ChosenMode = c.AcceptsOpenMode()
 	for i, d := range cfg.Domains {
 		cfg.Domains[i] = strings.ToLower(strings.Trim(d, "."))

@@ -312,9 +312,9 @@ func TestFromConf(t *testing.T) {
 	if err != nil || !cfg.RecreateConflict || cfg.DeleteUploads || cfg.Domains[0] != "s3g.internal" || cfg.Region != "us-east-1" || cfg.HTTPAddress != "0.0.0.0:9878" {
 		t.Fatalf("%+v %v", cfg, err)
 	}
-	set("mini.stop.timeout", "10m")
-	if cfg, err := s3g.FromConf(c); err != nil || cfg.StopTimeout != 5*time.Minute {
-		t.Errorf("slow requests get %v when the gateway stops: %v", cfg.StopTimeout, err)
+	set("mini.s3g.drain.timeout", "5m")
+	if cfg, err := s3g.FromConf(c); err != nil || cfg.DrainTimeout != 5*time.Minute {
+		t.Errorf("slow requests get %v when the gateway stops: %v", cfg.DrainTimeout, err)
 	}
 	set("ozone.security.enabled", "true")
 	if _, err := s3g.FromConf(c); !errors.Is(err, ozerr.AdminKeyRefused) {

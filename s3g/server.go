@@ -210,7 +210,10 @@ func (s *Server) warnOpen() {
 	}
 }
 
-// Close stops accepting requests, waits up to StopTimeout for those in progress, and stops
+// DrainTimeout implements daemon.Drainer.
+func (s *Server) DrainTimeout() time.Duration { return s.cfg.DrainTimeout }
+
+// Close stops accepting requests, waits up to DrainTimeout for those in progress, and stops
 // everything that the gateway started.
 func (s *Server) Close() error {
 	if s.stopAnnouncing != nil {

@@ -208,3 +208,6 @@ func (c *Cluster) Close() error {
 	c.closing.Do(func() { c.closed = c.parts.Close() })
 	return c.closed
 }
+
+// DrainTimeout implements daemon.Drainer.
+func (c *Cluster) DrainTimeout() time.Duration { return c.s3g.DrainTimeout() }

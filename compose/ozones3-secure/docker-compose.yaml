@@ -17,7 +17,7 @@ x-server: &server
   user: "1000:1000"
   env_file: docker-config
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 90s
   # The root file system is read-only, and processes cannot gain privileges: a server
   # needs only its volume and its ports.
   read_only: true

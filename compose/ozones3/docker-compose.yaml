@@ -19,7 +19,7 @@ x-server: &server
   environment: &published
     OZONE-SITE.XML_mini.published.ip: ${MINI_OZONE_IP:-127.0.0.1}
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 90s
   # The root file system is read-only, and processes cannot gain privileges: a server
   # needs only its volume and its ports.
   read_only: true

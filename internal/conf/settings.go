@@ -208,6 +208,9 @@ var keys = []Key{
 	{Name: "mini.s3g.cors.origins", Kind: KindList, Default: "",
 		Doc: "Origins whose web pages may use buckets without CORS rules, separated by commas; * allows all. " +
 			"By default there are none, as on AWS."},
+	{Name: "mini.s3g.drain.timeout", Kind: KindDuration, Default: "60s", Min: "1ms", Max: "1d",
+		Doc: "How long a stopping gateway waits for the S3 requests in progress. The grace period of systemd, " +
+			"Docker or Kubernetes should be 30 seconds longer."},
 	{Name: "mini.s3g.http2.enabled", Kind: KindBool, Default: "true",
 		Doc: "Speak HTTP/2 over TLS with clients that do not offer HTTP/1.1."},
 	{Name: "mini.s3g.kms.static", Kind: KindBool, Default: "false",
@@ -285,8 +288,8 @@ var keys = []Key{
 	{Name: "mini.s3g.tls.key.file", Kind: KindString, Default: "",
 		Doc: "Private key (PEM) of the certificate in mini.s3g.tls.cert.file, or one for each."},
 	{Name: "mini.stop.timeout", Kind: KindDuration, Default: "20s", Min: "1ms", Max: "1d",
-		Doc: "How long a server may take to shut down. After that, it exits anyway. S3 requests in progress get " +
-			"half of this time."},
+		Doc: "How long a server may take to shut down. After that, it exits anyway. A server with an S3 gateway " +
+			"gets mini.s3g.drain.timeout in addition."},
 	{Name: "mini.tls.authorities.dir", Kind: KindString, Default: "",
 		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for notification " +
 			"targets, identity providers, Vault and the audit webhook."},

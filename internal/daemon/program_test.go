@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
@@ -154,6 +155,27 @@ func TestFailuresEndIt(t *testing.T) {
 			t.Error(log.String())
 		}
 	})
+}
+
+type draining struct{ Service }
+
+func (draining) DrainTimeout() time.Duration { return 2 * time.Millisecond }
+
+func TestDrainingExtendsTheStopTimeout(t *testing.T) {
+	f := newFake()
+	f.hang = make(chan struct{})
+	defer close(f.hang)
+	ctx, cancel := context.WithCancel(t.Context())
+	open := func(context.Context, *conf.Config, trace.TracerProvider, zerolog.Logger) (Service, error) {
+		cancel()
+		return draining{f}, nil
+	}
+	var log buffer
+	p := Program{Name: "s3g", Open: open}
+	p.Run(ctx, []string{"-D", "mini.stop.timeout=500ms"}, nil, io.Discard, &log)
+	if !strings.Contains(log.String(), "did not stop within 502ms") {
+		t.Error(log.String())
+	}
 }
 
 func TestCommandLine(t *testing.T) {

@@ -26,6 +26,11 @@ type Failer interface {
 	Failed() <-chan error
 }
 
+// Drainer is a Service whose Close first waits for its clients, which does not count against mini.stop.timeout.
+type Drainer interface {
+	DrainTimeout() time.Duration
+}
+
 // Serve runs a server until ctx is done or the server fails, and then closes it. ctx of open ends
 // with ctx. traces is nil without a collector; name is the process in them. After ctx is done,
 // Serve waits for open, and then for Close, only for mini.stop.timeout each.
@@ -48,6 +53,9 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 	failure := wait(ctx, svc, c.Bool("ozone.security.enabled"), log)
 	log.Info().Msg("stopping")
 	stop()
+	if d, ok := svc.(Drainer); ok {
+		limit += d.DrainTimeout()
+	}
 	return errors.Join(failure, finish(ctx, limit, svc.Close))
 }
 

@@ -27,7 +27,7 @@ type Config struct {
 	IdleTimeout       time.Duration // of a kept-alive connection; longer than the 90 s of goofys
 	MaxHeaderBytes    int           // size of the headers of a request
 	MaxConnections    int           `conf:"mini.s3g.connections.max"`
-	StopTimeout       time.Duration // for requests in progress when the server stops
+	DrainTimeout      time.Duration `conf:"mini.s3g.drain.timeout"`
 }
 
 // DefaultConfig returns the default settings without those that have a key.
@@ -37,7 +37,6 @@ func DefaultConfig() Config {
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    32 << 10,
-		StopTimeout:       10 * time.Second,
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
@@ -187,17 +188,22 @@ func (s *Server) CheckCertificates() {
 	}
 }
 
-// Close stops accepting requests, waits up to StopTimeout for those in progress, and then
+// Close stops accepting requests, waits up to DrainTimeout for those in progress, and then
 // closes their connections.
 func (s *Server) Close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.StopTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.DrainTimeout)
 	defer cancel()
-	var err error
+	var closing errgroup.Group // both at once, or the second would accept requests for which no time is left
 	for _, h := range []*http.Server{s.plain, s.tls} {
-		if h.Shutdown(ctx) != nil {
-			err = errors.Join(err, h.Close())
-		}
+		closing.Go(func() error {
+			if h.Shutdown(ctx) == nil {
+				return nil
+			}
+			s.log.Warn().Msg("requests are cut off, because they have not finished within mini.s3g.drain.timeout")
+			return h.Close()
+		})
 	}
+	err := closing.Wait()
 	s.listeners.Wait()
 	return err
 }
