@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -164,8 +165,13 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 
 // offer tells om periodically where the backup is served, until om does not need it any more.
 func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
+	var folder *ompb.BackupFolder
+	if place.IsFolder(s.cfg.From) {
+		folder = &ompb.BackupFolder{BootId: bootid.Read()}
+		folder.Path, folder.Device = place.Locate(ctx, s.cfg.From)
+	}
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
-		offer := &ompb.GetBackupState{Address: address}
+		offer := &ompb.GetBackupState{Address: address, Folder: folder}
 		if err := trouble(); err != nil {
 			offer.Error = err.Error()
 		}

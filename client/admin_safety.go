@@ -54,9 +54,11 @@ func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, err
 	return StopAnswer{a.GetOk(), a.GetServers(), a.GetNeighbours(), a.GetReasons()}, err
 }
 
-// AnnounceGateway tells om that a gateway takes requests. name is its host name and port.
-func (c *Client) AnnounceGateway(ctx context.Context, name, machine, bootID string) error {
-	op := &ompb.AnnounceGateway{Name: name, Machine: machine, BootId: bootID, FeatureLevel: ompb.FeatureLevel}
+// AnnounceGateway tells om that a gateway takes requests. name is its host name and port, and keys has the
+// fingerprints of its keys of server-side encryption.
+func (c *Client) AnnounceGateway(ctx context.Context, name, machine, bootID string, keys []string) error {
+	op := &ompb.AnnounceGateway{Name: name, Machine: machine, BootId: bootID, FeatureLevel: ompb.FeatureLevel,
+		EncryptionKeys: keys}
 	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }

@@ -146,6 +146,9 @@ func TestFireOnOneMachine(t *testing.T) {
 	store, admin = start("trial", "mini.backup.from="+usb)
 	p.check(store.endpoint)
 	admin.awaitStatus("This is a trial restore", "not copied to the disks")
+	if out, err := admin.try("admin ok-to-stop " + dir + "/trial"); err == nil || !strings.Contains(out, "backup in "+usb) {
+		t.Errorf("the answer does not count the repository, which is on the same disk: %s", out)
+	}
 	check(t, store.interrupt())
 	offline.refuses("server --address 127.0.0.1:0 "+dir+"/trial", "set MINIO_ROOT_USER")
 

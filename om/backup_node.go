@@ -6,10 +6,13 @@ package om
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -28,6 +31,8 @@ const noGateway = "no gateway serves the backup yet: one must run with the passw
 
 // backupNode is what the leader knows of the backup during a restore.
 type backupNode struct {
+	offer atomic.Pointer[ompb.GetBackupState] // the last one that was accepted
+
 	mu      ticks.Mutex
 	address string
 	heard   time.Time // from the gateway at that address
@@ -79,6 +84,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
 		returns := time.Since(b.heard) > backupSilence
 		b.address, b.heard = req.Address, time.Now()
+		b.offer.Store(req)
 		if err = s.backupHeartbeat(ctx, t); returns {
 			t.repair.RunSoon()
 		}
@@ -93,6 +99,20 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		out.BytesLeft += r.UsedBytes
 	}
 	return out, err
+}
+
+// describeBackup returns the backup as a server of a census.
+func (s *Server) describeBackup(t *leaderState) safety.Server {
+	backup := safety.Server{ID: ompb.BackupNode, Kind: safety.Backup, Title: "the backup"}
+	offer := t.backup.offer.Load()
+	if offer != nil && s.view.Status(ompb.BackupNode).Health == fleet.Healthy {
+		backup.Condition = safety.Good
+	}
+	if folder := offer.GetFolder(); folder != nil {
+		backup.Title += " in " + folder.Path
+		backup.BootID, backup.Disks = folder.BootId, []safety.Disk{{Path: folder.Path, Device: folder.Device}}
+	}
+	return backup
 }
 
 // noteInquiry stores q if it is a new question or the answer to the current question, and returns the

@@ -78,6 +78,10 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 	c = &safety.Census{Servers: make([]safety.Server, len(nodes))}
 	var asking sync.WaitGroup
 	for i, n := range nodes {
+		if n.Node.Id == ompb.BackupNode {
+			c.Servers[i] = s.describeBackup(t)
+			continue
+		}
 		asking.Go(func() {
 			c.Servers[i] = s.probeDatanode(ctx, n.Node, &dnpb.ProbeRequest{Node: n.Node.Id, Term: t.term, Write: write})
 		})
@@ -134,13 +138,6 @@ func (s *Server) probeOMs(ctx context.Context, t *leaderState,
 // its last heartbeat may be from just before it was stopped.
 func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.ProbeRequest) safety.Server {
 	st := s.view.Status(n.Id)
-	if n.Id == ompb.BackupNode {
-		backup := safety.Server{ID: n.Id, Kind: safety.Backup, Title: "the backup"}
-		if st.Health == fleet.Healthy {
-			backup.Condition = safety.Good
-		}
-		return backup
-	}
 	host, _, _ := net.SplitHostPort(n.Address) // "" is no name
 	server := safety.Server{ID: n.Id, Kind: safety.Datanode, Title: fmt.Sprintf("datanode %s (%s)", n.Host, n.Id),
 		Names: []string{n.Id, n.Host, n.Address, host}, Machine: fleet.DomainOf(n).Machine, Rack: knownRack(n)}

@@ -9,12 +9,12 @@ import (
 
 // announce tells om regularly that this gateway takes requests, for "ozone admin ok-to-stop", until ctx ends.
 func (s *Server) announce(ctx context.Context) {
-	name, bootID := s.name(), bootid.Read()
+	name, bootID, keys := s.name(), bootid.Read(), s.cfg.ClusterKeys.Fingerprints()
 	send := func() {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		// An error needs no handling, because om does not count on a gateway that it does not hear.
-		_ = s.store.AnnounceGateway(ctx, name, s.cfg.Machine, bootID)
+		_ = s.store.AnnounceGateway(ctx, name, s.cfg.Machine, bootID, keys)
 	}
 	send()
 	for range ticks.Every(ctx, probeEvery) {

@@ -30,7 +30,9 @@ func (s *switchedStore) ListTargets(context.Context, client.BucketRef) ([]client
 	return nil, nil
 }
 
-func (s *switchedStore) AnnounceGateway(_ context.Context, _, _, _ string) error { return nil }
+func (s *switchedStore) AnnounceGateway(_ context.Context, _, _, _ string, _ []string) error {
+	return nil
+}
 
 func TestHealthOnS3Port(t *testing.T) {
 	store := &switchedStore{}

@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -20,6 +21,17 @@ type folder string
 func openFolder(dir string) (folder, error) {
 	dir, err := filepath.Abs(dir)
 	return folder(dir), err
+}
+
+// Locate returns the absolute path of a folder, and the number of its file system, which is 0 if it is unknown.
+func Locate(ctx context.Context, dir string) (absolute string, device uint64) {
+	absolute, _ = filepath.Abs(dir) // after an error, the backup cannot be opened either
+	device, _ = unlessHanging(ctx, func() (uint64, error) {
+		var found syscall.Stat_t
+		err := syscall.Stat(dir, &found)
+		return uint64(found.Dev), err
+	})
+	return absolute, device
 }
 
 func (f folder) String() string { return string(f) }

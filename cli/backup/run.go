@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -24,6 +25,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
@@ -53,9 +55,8 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
 					return failed(err)
 				}
-				if store.EncryptionKeys == nil && !withoutKeys {
-					return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here: "+
-						"set OZONE_SSE_KEYS or ozone.s3g.sse.key.file, or add --without-keys if there are none")
+				if err := compareKeys(cmd.Context(), store, withoutKeys); err != nil {
+					return err
 				}
 				cfg := backup.FromConf(settings)
 				at, err := backup.OpenForWriting(cmd.Context(), cfg.Place(args[0]), create)
@@ -93,7 +94,7 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 }
 
 // encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine. It
-// refuses damaged keys, and those of another store, because a restore could not read the encrypted objects.
+// refuses damaged keys, because a restore could not read the encrypted objects.
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
 	stores := discovery.Find(s.Running)
@@ -106,17 +107,43 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	if keys == nil || err != nil {
 		return nil, err
 	}
-	ring, err := sse.ParseKeyring(keys)
-	if err != nil {
+	if _, err := sse.ParseKeyring(keys); err != nil {
 		return nil, fmt.Errorf("%s: %w", source, err)
 	}
-	if i >= 0 { // without a readable key file of the store, there is nothing to compare
-		if used, err := sse.ReadKeyring(stores[i].EncryptionKeys); err == nil && !ring.Includes(used) {
-			return nil, ozerr.New(ozerr.InvalidArgument, "%s lack a key of %s, which the store uses: "+
-				"unset OZONE_SSE_KEYS and ozone.s3g.sse.key.file", source, stores[i].EncryptionKeys)
+	return keys, nil
+}
+
+// compareKeys fails unless the backup would get every key that a running gateway uses. If the keys are optional, the
+// backup may get none, and no gateway has to run.
+func compareKeys(ctx context.Context, store backup.Store, optional bool) error {
+	if store.EncryptionKeys == nil && optional {
+		return nil
+	} else if store.EncryptionKeys == nil {
+		return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here: "+
+			"set OZONE_SSE_KEYS or ozone.s3g.sse.key.file, or add --without-keys if there are none")
+	}
+	ring, err := sse.ParseKeyring(store.EncryptionKeys)
+	if err != nil {
+		return err
+	}
+	state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
+	if err != nil {
+		return err
+	} else if len(state.Gateways) == 0 && !optional {
+		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown which keys of server-side encryption "+
+			"the store uses: start a gateway, or add --without-keys")
+	}
+	known := ring.Fingerprints()
+	for _, gateway := range state.Gateways {
+		for _, key := range gateway.EncryptionKeys {
+			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(known, key) {
+				return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption that are known here lack "+
+					"the key %q, which the store uses: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file the same values "+
+					"as at the gateway %s", id, gateway.Name)
+			}
 		}
 	}
-	return keys, nil
+	return nil
 }
 
 func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {

@@ -59,6 +59,22 @@ func (g *Gateways) OlderThan(level uint32) string {
 	return ""
 }
 
+// Running returns the last announcement of each running gateway. A leader that has only just begun listening first
+// waits for the announcements.
+func (g *Gateways) Running(ctx context.Context, listening time.Time) (running []*ompb.AnnounceGateway) {
+	if !ticks.Sleep(ctx, announcementWait-time.Since(listening)) {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, a := range g.byID {
+		if time.Since(a.at) < 2*announcementWait {
+			running = append(running, a.AnnounceGateway)
+		}
+	}
+	return running
+}
+
 // Await returns all known gateways. A gateway counts as good only if it announces itself during the call.
 // listening is the time at which this leader began to receive announcements.
 func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {

@@ -23,7 +23,18 @@ func (x *index) resolve(names []string) (servers []int, err error) {
 		}
 		servers = append(servers, found...)
 	}
-	return servers, nil
+	return append(servers, x.backupLostWith(servers)...), nil
+}
+
+// backupLostWith returns the backup of a restore if it may be on a disk of one of the datanodes among some servers.
+// Until a gateway serves the backup, it may be on any disk.
+func (x *index) backupLostWith(servers []int) []int {
+	return x.where(func(backup Server) bool {
+		unlocated := backup.Condition != Good && backup.Disks == nil
+		return backup.Kind == Backup && slices.ContainsFunc(servers, func(i int) bool {
+			return x.Servers[i].Kind == Datanode && (unlocated || x.disks[i] == x.disks[x.positions[backup.ID]])
+		})
+	})
 }
 
 func (x *index) where(matches func(Server) bool) (servers []int) {

@@ -184,3 +184,14 @@ func TestFullDatanodeRaisesTheNeedOfWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestDiskWithTheBackupIsNeededDuringARestore(t *testing.T) {
+	c := threeMachines()
+	c.Data = append(c.Data, Group{GoodCopies([]string{"backup"}), 1, 1})
+	c.Servers = append(c.Servers, Server{ID: "backup", Title: "backup", Kind: Backup})
+	wantAnswers(t, c, map[string]string{"dn3": "false [dn3 backup]"})
+	backup := &c.Servers[len(c.Servers)-1]
+	backup.Condition, backup.BootID, backup.Disks = Good, "boot0", []Disk{{"/link/repository", 1}}
+	wantAnswers(t, c, map[string]string{"host0:/disk0": "false [dn0 backup]", "dn0": "false [dn0 backup]",
+		"/link": "false [dn0 backup]", "dn3": "true [dn3]", "host1:/disk0": "true [dn1]"})
+}

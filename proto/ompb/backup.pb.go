@@ -125,6 +125,8 @@ type GetBackupState struct {
 	Error         string           `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // why the caller cannot serve them
 	WantSecretKey bool             `protobuf:"varint,3,opt,name=want_secret_key,json=wantSecretKey,proto3" json:"want_secret_key,omitempty"`
 	Inquiry       *OriginalInquiry `protobuf:"bytes,4,opt,name=inquiry,proto3" json:"inquiry,omitempty"` // a new question, or the answer of a gateway
+	Folder        *BackupFolder    `protobuf:"bytes,5,opt,name=folder,proto3" json:"folder,omitempty"`   // with an offer; unset: the backup is in a bucket
+	WantGateways  bool             `protobuf:"varint,6,opt,name=want_gateways,json=wantGateways,proto3" json:"want_gateways,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +189,81 @@ func (x *GetBackupState) GetInquiry() *OriginalInquiry {
 	return nil
 }
 
+func (x *GetBackupState) GetFolder() *BackupFolder {
+	if x != nil {
+		return x.Folder
+	}
+	return nil
+}
+
+func (x *GetBackupState) GetWantGateways() bool {
+	if x != nil {
+		return x.WantGateways
+	}
+	return false
+}
+
+// BackupFolder is where a gateway reads a backup from a file system.
+type BackupFolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Device        uint64                 `protobuf:"varint,2,opt,name=device,proto3" json:"device,omitempty"` // of the file system; 0: unknown
+	BootId        string                 `protobuf:"bytes,3,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupFolder) Reset() {
+	*x = BackupFolder{}
+	mi := &file_ompb_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupFolder) ProtoMessage() {}
+
+func (x *BackupFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupFolder.ProtoReflect.Descriptor instead.
+func (*BackupFolder) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupFolder) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *BackupFolder) GetDevice() uint64 {
+	if x != nil {
+		return x.Device
+	}
+	return 0
+}
+
+func (x *BackupFolder) GetBootId() string {
+	if x != nil {
+		return x.BootId
+	}
+	return ""
+}
+
 // OriginalInquiry asks the gateways of a restored store whether its original still writes to the backup. Only they
 // know the place and its password.
 type OriginalInquiry struct {
@@ -200,7 +277,7 @@ type OriginalInquiry struct {
 
 func (x *OriginalInquiry) Reset() {
 	*x = OriginalInquiry{}
-	mi := &file_ompb_backup_proto_msgTypes[2]
+	mi := &file_ompb_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -212,7 +289,7 @@ func (x *OriginalInquiry) String() string {
 func (*OriginalInquiry) ProtoMessage() {}
 
 func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[2]
+	mi := &file_ompb_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -225,7 +302,7 @@ func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OriginalInquiry.ProtoReflect.Descriptor instead.
 func (*OriginalInquiry) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *OriginalInquiry) GetId() string {
@@ -264,13 +341,14 @@ type BackupState struct {
 	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
 	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
 	Inquiry       *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
+	Gateways      []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupState) Reset() {
 	*x = BackupState{}
-	mi := &file_ompb_backup_proto_msgTypes[3]
+	mi := &file_ompb_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +360,7 @@ func (x *BackupState) String() string {
 func (*BackupState) ProtoMessage() {}
 
 func (x *BackupState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[3]
+	mi := &file_ompb_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +373,7 @@ func (x *BackupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
 func (*BackupState) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupState) GetRestore() *RestoreInfo {
@@ -389,6 +467,13 @@ func (x *BackupState) GetInquiry() *OriginalInquiry {
 	return nil
 }
 
+func (x *BackupState) GetGateways() []*AnnounceGateway {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
+}
+
 // ResumeAfterRestore ends the pause of a restored store.
 type ResumeAfterRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -398,7 +483,7 @@ type ResumeAfterRestore struct {
 
 func (x *ResumeAfterRestore) Reset() {
 	*x = ResumeAfterRestore{}
-	mi := &file_ompb_backup_proto_msgTypes[4]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -410,7 +495,7 @@ func (x *ResumeAfterRestore) String() string {
 func (*ResumeAfterRestore) ProtoMessage() {}
 
 func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[4]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -423,7 +508,7 @@ func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAfterRestore.ProtoReflect.Descriptor instead.
 func (*ResumeAfterRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
 }
 
 // BackupNeeds is the row that says what the store needs from its backup.
@@ -437,7 +522,7 @@ type BackupNeeds struct {
 
 func (x *BackupNeeds) Reset() {
 	*x = BackupNeeds{}
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +534,7 @@ func (x *BackupNeeds) String() string {
 func (*BackupNeeds) ProtoMessage() {}
 
 func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +547,7 @@ func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupNeeds.ProtoReflect.Descriptor instead.
 func (*BackupNeeds) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupNeeds) GetContinuous() bool {
@@ -489,7 +574,7 @@ type ExpectBackup struct {
 
 func (x *ExpectBackup) Reset() {
 	*x = ExpectBackup{}
-	mi := &file_ompb_backup_proto_msgTypes[6]
+	mi := &file_ompb_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +586,7 @@ func (x *ExpectBackup) String() string {
 func (*ExpectBackup) ProtoMessage() {}
 
 func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[6]
+	mi := &file_ompb_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +599,7 @@ func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectBackup.ProtoReflect.Descriptor instead.
 func (*ExpectBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExpectBackup) GetContinuous() bool {
@@ -528,7 +613,7 @@ var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/backup.proto\x12\bozone.om\"\xc8\x01\n" +
+	"\x11ompb/backup.proto\x12\bozone.om\x1a\x11ompb/safety.proto\"\xc8\x01\n" +
 	"\vRestoreInfo\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x14\n" +
@@ -538,16 +623,22 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"attackedNs\x12\x1a\n" +
 	"\brecovery\x18\x06 \x01(\x04R\brecovery\x12\x1f\n" +
 	"\vlast_points\x18\a \x03(\tR\n" +
-	"lastPoints\"\x9d\x01\n" +
+	"lastPoints\"\xf2\x01\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
 	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\x123\n" +
-	"\ainquiry\x18\x04 \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\"[\n" +
+	"\ainquiry\x18\x04 \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x12.\n" +
+	"\x06folder\x18\x05 \x01(\v2\x16.ozone.om.BackupFolderR\x06folder\x12#\n" +
+	"\rwant_gateways\x18\x06 \x01(\bR\fwantGateways\"S\n" +
+	"\fBackupFolder\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x17\n" +
+	"\aboot_id\x18\x03 \x01(\tR\x06bootId\"[\n" +
 	"\x0fOriginalInquiry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\banswered\x18\x02 \x01(\bR\banswered\x12\x1c\n" +
-	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xa1\x03\n" +
+	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xd8\x03\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -564,7 +655,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	" \x01(\x03R\bpurgedNs\x12\x18\n" +
 	"\alacking\x18\v \x01(\bR\alacking\x12\x1a\n" +
 	"\bchecking\x18\f \x01(\bR\bchecking\x123\n" +
-	"\ainquiry\x18\r \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\"\x14\n" +
+	"\ainquiry\x18\r \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x125\n" +
+	"\bgateways\x18\x0e \x03(\v2\x19.ozone.om.AnnounceGatewayR\bgateways\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
@@ -588,25 +680,29 @@ func file_ompb_backup_proto_rawDescGZIP() []byte {
 	return file_ompb_backup_proto_rawDescData
 }
 
-var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_ompb_backup_proto_goTypes = []any{
 	(*RestoreInfo)(nil),        // 0: ozone.om.RestoreInfo
 	(*GetBackupState)(nil),     // 1: ozone.om.GetBackupState
-	(*OriginalInquiry)(nil),    // 2: ozone.om.OriginalInquiry
-	(*BackupState)(nil),        // 3: ozone.om.BackupState
-	(*ResumeAfterRestore)(nil), // 4: ozone.om.ResumeAfterRestore
-	(*BackupNeeds)(nil),        // 5: ozone.om.BackupNeeds
-	(*ExpectBackup)(nil),       // 6: ozone.om.ExpectBackup
+	(*BackupFolder)(nil),       // 2: ozone.om.BackupFolder
+	(*OriginalInquiry)(nil),    // 3: ozone.om.OriginalInquiry
+	(*BackupState)(nil),        // 4: ozone.om.BackupState
+	(*ResumeAfterRestore)(nil), // 5: ozone.om.ResumeAfterRestore
+	(*BackupNeeds)(nil),        // 6: ozone.om.BackupNeeds
+	(*ExpectBackup)(nil),       // 7: ozone.om.ExpectBackup
+	(*AnnounceGateway)(nil),    // 8: ozone.om.AnnounceGateway
 }
 var file_ompb_backup_proto_depIdxs = []int32{
-	2, // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	0, // 1: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
-	2, // 2: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	3, // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	2, // 1: ozone.om.GetBackupState.folder:type_name -> ozone.om.BackupFolder
+	0, // 2: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
+	3, // 3: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	8, // 4: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_ompb_backup_proto_init() }
@@ -614,13 +710,14 @@ func file_ompb_backup_proto_init() {
 	if File_ompb_backup_proto != nil {
 		return
 	}
+	file_ompb_safety_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_backup_proto_rawDesc), len(file_ompb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

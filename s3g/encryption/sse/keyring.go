@@ -132,6 +132,17 @@ func (k *Keyring) Includes(other *Keyring) bool {
 	return !slices.ContainsFunc(other.ids, func(id string) bool { return !bytes.Equal(k.keys[id], other.keys[id]) })
 }
 
+// Fingerprints returns `id:checksum` for each key, which is no secret. The keyring may be nil.
+func (k *Keyring) Fingerprints() (all []string) {
+	if k == nil {
+		return nil
+	}
+	for _, id := range k.ids {
+		all = append(all, id+":"+keyChecksum(id, k.keys[id]))
+	}
+	return all
+}
+
 // ServesKMS reports whether the text of the keys has the line keyfile.ServesKMS.
 func (k *Keyring) ServesKMS() bool { return k.kms }
 
