@@ -78,7 +78,7 @@ func TestWrongClockMisdatesNoLaterPoint(t *testing.T) {
 	h := ombackup.Header{Time: time.Now().Add(u.ahead)}
 	wrong := w.next(h)
 	must(t, writePoint(t.Context(), u.at, wrong.Name(), &backuppb.Point{Cluster: "c"}, time.Time{}))
-	w.advanceTo(wrong, h)
+	w.advanceTo(wrong, nil, h)
 	for number := range 2 {
 		u.addBlocks()
 		must(t, w.Round(t.Context(), false))

@@ -131,6 +131,7 @@ func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 
 // answerInquiries answers CheckOriginalStopped until the restored store is resumed.
 func (s *Service) answerInquiries(ctx context.Context) {
+	progress := progressWatch{}
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 		if err == nil && !state.GetRestore().GetPaused() {
@@ -138,7 +139,7 @@ func (s *Service) answerInquiries(ctx context.Context) {
 		}
 		if question := state.GetInquiry(); question != nil && !question.Answered {
 			answer := &ompb.OriginalInquiry{Id: question.Id, Answered: true}
-			if err := s.lookForOriginal(ctx, state.Restore); err != nil {
+			if err := s.lookForOriginal(ctx, state.Restore, progress); err != nil {
 				answer.Objection = err.Error()
 			}
 			_, _ = s.store.Client.BackupState(ctx, &ompb.GetBackupState{Inquiry: answer}) // else the question stays
@@ -148,19 +149,19 @@ func (s *Service) answerInquiries(ctx context.Context) {
 
 // lookForOriginal fails unless the backup shows that the original has stopped writing. The store may have
 // been restored from a copy of the backup, so the repository to which it will write is checked too.
-func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo) error {
+func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo, progress progressWatch) error {
 	source, err := s.openSource(ctx, restored)
 	if err != nil {
 		return err
 	}
-	last, err := unchangedLastPoints(ctx, source, restored)
+	last, err := unchangedLastPoints(ctx, source, restored, progress)
 	if err != nil {
 		return err
 	}
 	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
 		destination, err := place.Open(ctx, s.cfg.Place(s.cfg.To), false)
 		if err == nil {
-			_, err = unchangedLastPoints(ctx, destination, restored)
+			_, err = unchangedLastPoints(ctx, destination, restored, progress)
 		}
 		if err != nil && !errors.Is(err, place.ErrNotThere) {
 			return err
@@ -170,8 +171,13 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 }
 
 // unchangedLastPoints returns the last point of each lineage in a repository. It fails if any of these
-// points was not a last point at the time of the restore.
-func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.RestoreInfo) ([]Point, error) {
+// points was not a last point at the time of the restore, or if a further point may be under way.
+func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.RestoreInfo,
+	progress progressWatch) ([]Point, error) {
+	left, err := progress.silenceLeft(ctx, at) // first, because a writer removes these files after it has added a point
+	if err != nil {
+		return nil, err
+	}
 	points, err := Points(ctx, at)
 	if err != nil {
 		return nil, err
@@ -187,6 +193,10 @@ func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.Re
 				"stop the original, and restore from there to get its changes",
 				at, p.Time.Format(time.RFC3339))
 		}
+	}
+	if left > 0 {
+		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
+			"stop the original, and try again in %s", at, (left + time.Second).Truncate(time.Second))
 	}
 	return last, nil
 }

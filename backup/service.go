@@ -153,6 +153,7 @@ func (s *Service) Close() error {
 func (s *Service) backUp(ctx context.Context) error {
 	s.leased.Store(true)
 	defer s.writer.Store(nil)
+	defer s.startHeartbeats(ctx)()
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.finishing, cancel)()
@@ -191,7 +192,7 @@ func (s *Service) step(ctx, regular context.Context) error {
 	}
 	began, err := time.Now(), s.checked
 	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {
-		err = w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter)
+		err = s.round(ctx, w)
 	}
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
@@ -204,7 +205,7 @@ func (s *Service) step(ctx, regular context.Context) error {
 		if !errors.Is(s.checked, place.ErrDamaged) {
 			s.checked = nil // the check failed for the same reason as the round, and will be repeated
 		}
-		if w.damaged {
+		if w.damaged || errors.Is(err, place.ErrSwapped) {
 			s.note(func() { s.complete = time.Time{} })
 		}
 		s.failing = cmp.Or(s.failing, began)
@@ -213,6 +214,18 @@ func (s *Service) step(ctx, regular context.Context) error {
 	s.failing = time.Time{}
 	s.note(func() { s.complete = began })
 	return s.checked
+}
+
+// round makes a restore point if the store has changed, and confirms that the newest point has its files.
+func (s *Service) round(ctx context.Context, w *Writer) error {
+	if err := w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter); err != nil {
+		return err
+	}
+	err := w.confirmFiles(ctx)
+	if errors.Is(err, place.ErrDamaged) {
+		s.noteDamage()
+	}
+	return err
 }
 
 func (s *Service) check(ctx context.Context, w *Writer) error {
@@ -232,9 +245,7 @@ func (s *Service) check(ctx context.Context, w *Writer) error {
 		return nil
 	}
 	s.noteDamage()
-	return fmt.Errorf(`%w; new restore points do without such files (%d), `+
-		`and "ozone backup verify" says which older ones `+
-		"are incomplete", c.Damage[0], len(c.Damage))
+	return damageFound(c.Damage[0], len(c.Damage))
 }
 
 func (s *Service) noteDamage() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/client"
@@ -68,6 +69,10 @@ type Writer struct {
 	damaged  bool     // the newest point needs a file that is damaged or missing
 	failed   bool     // the last round has failed
 	lost     []wanted // what the newest point lacks
+
+	chainFiles   []*backuppb.Pack // the points of the current chain, and their files with metadata
+	listed       int              // how many files confirmFiles has last found in the repository
+	sinceListing int              // rounds since then
 
 	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
 	examined map[string]bool         // folders of chains that noticeSuccessor need not read again
@@ -325,17 +330,19 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		return err
 	}
 	w.catalog, w.excess, w.unsaved, w.lost, w.supersedes = catalog, excess, 0, lost, file.Supersedes
-	w.advanceTo(point, h)
+	w.advanceTo(point, file, h)
 	w.removeProgress(ctx)
 	return nil
 }
 
 // advanceTo notes that a point has been written.
-func (w *Writer) advanceTo(point Point, h ombackup.Header) {
+func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header) {
 	w.last, w.header, w.index, w.knownSince = point, h, h.Index, time.Now()
 	if point.IsBase() {
-		w.began = point.Time
+		w.began, w.chainFiles = point.Time, nil
 	}
+	w.chainFiles = append(w.chainFiles, &backuppb.Pack{Name: point.Name(), Size: uint64(proto.Size(file))})
+	w.chainFiles = append(w.chainFiles, file.GetMetadata()...)
 	w.damaged, w.chains[point.chain] = false, true
 	w.locked.Store(w.locks)
 }

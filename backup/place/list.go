@@ -89,3 +89,25 @@ func (p *Place) checkPrefix(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Inventory returns at least the files below some folders, with one listing of a bucket. If a key file is missing, it
+// calls MendKey with witness.
+func (p *Place) Inventory(ctx context.Context, witness string, folders ...string) (_ Files, err error) {
+	prefixes, files := []string{""}, Files{}
+	if p.OnDisk() { // a disk may have other folders that cannot be read
+		prefixes = append([]string{keyFile}, folders...)
+	}
+	for _, prefix := range prefixes {
+		versions, err := p.stored(ctx, prefix)
+		if err != nil {
+			return nil, p.explain("list", prefix, err)
+		}
+		for _, v := range versions {
+			files[v.name] = append(files[v.name], plainSize(v.size))
+		}
+	}
+	if files[keyFile] == nil || files[keyCopy] == nil {
+		_, err = p.MendKey(ctx, witness)
+	}
+	return files, err
+}

@@ -205,7 +205,7 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 			c.store(key, 200<<10)
 		}
 		c.awaitBackup(2 * time.Minute)
-		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 3 {
+		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 5 {
 			t.Errorf("a round with three packs has made these requests: %v", requests)
 		}
 	})

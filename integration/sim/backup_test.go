@@ -192,7 +192,7 @@ func TestRestoreFits(t *testing.T) {
 }
 
 // TestFirstBackupIsKilled checks that a kill repeats a minute of work and the packs that were under way, and that an
-// idle store sends nothing.
+// idle store only looks for its files.
 func TestFirstBackupIsKilled(t *testing.T) {
 	testenv.Slow(t)
 	testenv.WithoutRace(t)
@@ -218,8 +218,11 @@ func TestFirstBackupIsKilled(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		v.takeRequests()
 		time.Sleep(10 * time.Minute)
-		if c.awaitBackup(2 * time.Minute); len(v.requests)+len(v.files("progress/")) > 0 {
-			t.Errorf("an idle store has sent %v, and left %v", v.requests, v.files("progress/"))
+		if c.awaitBackup(2 * time.Minute); len(v.files("progress/")) > 0 {
+			t.Errorf("an idle store has left %v", v.files("progress/"))
+		}
+		if sent := v.takeRequests(); len(sent) != 1 || sent[http.MethodGet] > 2*12 {
+			t.Errorf("in up to 12 rounds, an idle store has sent %v", sent)
 		}
 		c.wantContents(v.tryPoint(v.points()), want)
 	})

@@ -134,7 +134,9 @@ func (v *vault) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !v.carry(r.Context(), r.ContentLength) || fails {
 		return nil, errors.Join(errors.New("the link is down"), r.Context().Err())
 	}
-	v.set(func() { v.uploaded += max(r.ContentLength, 0) })
+	if !strings.HasSuffix(r.URL.Path, "/heartbeat") { // each one replaces the one before
+		v.set(func() { v.uploaded += max(r.ContentLength, 0) })
+	}
 	resp, err := v.direct.RoundTrip(r)
 	if err == nil && (loses || !v.carry(r.Context(), resp.ContentLength)) {
 		return nil, errors.Join(errors.New("the response was lost"), resp.Body.Close())
