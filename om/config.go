@@ -90,7 +90,7 @@ type Config struct {
 
 	MaxClockOffset time.Duration    `conf:"mini.om.clock.max.offset"`
 	ClockInterval  time.Duration    // between two comparisons of the clocks
-	DatanodeWait   time.Duration    // after the start, clients wait this long at most for the first datanode
+	DatanodeWait   time.Duration    // every running datanode reports within this time; 0: none is expected
 	WallClock      func() time.Time // of this machine, for tests; nil is time.Now
 }
 

@@ -112,7 +112,7 @@ func TestClientsWaitForTheFirstDatanode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg, _ := testConfig(t, t.TempDir())
-			cfg.DatanodeWait = time.Hour
+			cfg.DatanodeWait = time.Nanosecond // clients wait longer than that
 			s := openServer(t, cfg)
 			defer closeServer(t, s)
 			for _, req := range []*ompb.Request{listVolumes, secret} {
@@ -129,4 +129,14 @@ func TestClientsWaitForTheFirstDatanode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOperatorLetsAnOMServeWithoutDatanodes(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	cfg.DatanodeWait = time.Nanosecond
+	s := openServer(t, cfg)
+	defer closeServer(t, s)
+	adopt := &ompb.AdoptDatanodes{WithoutDatanodes: true}
+	submit(t, s, &ompb.Request{Op: &ompb.Request_AdoptDatanodes{AdoptDatanodes: adopt}})
+	submit(t, s, listVolumes)
 }

@@ -39,6 +39,7 @@ func newGroup(t *testing.T) *group {
 		cfg.ID, cfg.Peers, cfg.Dir, cfg.HTTPAddress = p.ID, peers, testenv.FastTempDir(t), ""
 		cfg.Raft.Network, cfg.Raft.SegmentBytes, cfg.Raft.MemTableSize = g.net.Process(p.ID), 1<<20, 4<<20
 		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
+		cfg.DatanodeWait = 0 // many tests have no datanode
 		g.configs[p.ID] = cfg
 	}
 	t.Cleanup(func() { g.stop(slices.Collect(maps.Keys(g.servers))...) })

@@ -1,7 +1,7 @@
 package om
 
 import (
-	"time"
+	"cmp"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -17,14 +17,20 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 	if req.GetGetStatus() != nil || req.GetAdoptDatanodes() != nil {
 		return nil
 	}
-	if !s.reported.Load() && req.GetListNodes() == nil && time.Since(s.opened) < s.cfg.DatanodeWait {
-		// Clients retry any request after NotLeader, because that error means that the request had no effect.
-		return ozerr.New(ozerr.NotLeader, "%s has just started, and waits for the first datanode", s.cfg.ID)
-	}
-	if err := s.checkFollowed(); err != nil && req.GetListNodes() == nil {
+	if err := cmp.Or(s.checkFollowed(), s.checkReported()); err != nil && req.GetListNodes() == nil {
 		return err
 	}
 	return s.checkAbandoned()
+}
+
+// checkReported returns an error until the first datanode has reported, however long that takes, because only datanodes
+// know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
+func (s *Server) checkReported() error {
+	if s.reported.Load() || s.released.Load() || s.cfg.DatanodeWait == 0 {
+		return nil
+	}
+	return ozerr.New(ozerr.NotLeader, "%s waits for the first datanode: start the datanodes, or if all are lost, "+
+		"run: %s --without-datanodes", s.cfg.ID, ompb.AdoptCommand)
 }
 
 // checkAbandoned returns an error if the oms have probably lost their metadata and started anew: datanodes of
