@@ -232,6 +232,31 @@ func TestImportChangedBuiltInPolicyWithoutUsers(t *testing.T) {
 	}
 }
 
+// If a policy cannot be copied, tokens must not get the built-in policy or an earlier copy, or lose a Deny.
+func TestImportPlaceholders(t *testing.T) {
+	s, users := newStore(t, "root"), api.NewIAM()
+	document := func(effect, folder string) []byte {
+		return []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"` + effect + `",` +
+			`"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::home/` + folder + `/*"]}]}`)
+	}
+	users.Policies["earlier"], users.Policies["readwrite"] = document("Allow", "*"), document("Allow", "*")
+	s.loadUsers(users)
+	for _, name := range []string{"earlier", "readonly", "readwrite"} {
+		users.Policies[name] = document("Allow", "${jwt:groups}")
+	}
+	users.Policies["interns"] = document("Deny", "${jwt:groups}")
+	want := []string{"unsupported earlier", "unsupported interns", "unsupported readonly", "unsupported readwrite"}
+	if left := s.loadUsers(users); !slices.Equal(left, want) {
+		t.Errorf("differences: %q", left)
+	}
+	for _, name := range []string{"earlier", "interns", "readonly-imported", "readwrite-imported"} {
+		policy := string(s.admin("GET", "info-canned-policy?name="+name, ""))
+		if !strings.Contains(policy, `"Effect":"Deny","Action":["*"]`) {
+			t.Errorf("%s: %s", name, policy)
+		}
+	}
+}
+
 // A key gets a policy on MinIO that cannot be copied. Accepting that must not leave the earlier copy with all rights.
 func TestImportKeyThatBecomesUnsupported(t *testing.T) {
 	s, users := newStore(t, "root"), api.NewIAM()

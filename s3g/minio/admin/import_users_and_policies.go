@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
@@ -177,20 +178,39 @@ func (i *importer) reconcile(entity, name string, differs map[string]bool, write
 	return i.dryRun, nil
 }
 
+// placeholder takes the place of a policy that cannot be copied. Tokens of single sign-on still name the policy. They
+// would otherwise lose its Deny, or get the rights of a built-in policy or of an earlier copy.
+const placeholder = `{"Version":"` + authz.MinIOVersion + `","Statement":[` +
+	`{"Sid":"CouldNotBeImported","Effect":"Deny","Action":["*"],"Resource":["arn:aws:s3:::*"]}]}`
+
 func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	old := i.state.PolicyNamed(name)
-	text, err := exportedPolicy(document)
+	text, refusal := exportedPolicy(document)
 	if old != nil && old.BuiltIn() && old.Document() == text && !i.attached(name) {
 		return nil
 	}
 	denies := strings.Contains(string(document), "Deny") // perhaps
-	i.policies[name] = rights{denies: denies}
-	if err != nil {
-		i.unsupported(api.PolicyEntity, name, "%v", err)
-		return nil
+	if refusal != nil {
+		i.unsupported(api.PolicyEntity, name, "%v", refusal)
+		if old == nil && !denies {
+			i.policies[name] = rights{}
+			return nil
+		}
+		text = placeholder
 	}
+	arn, stored, err := i.reconcilePolicy(name, text)
+	usable := stored && refusal == nil
+	i.policies[name] = rights{arn: arn, usable: usable, denies: denies}
+	if usable {
+		i.result.Added.Policies = append(i.result.Added.Policies, name)
+	}
+	return err
+}
+
+// reconcilePolicy is reconcile for a policy. A built-in policy with another document gets another name.
+func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err error) {
 	var differs map[string]bool
-	p := &iam.Policy{Name: name, Path: "/"}
+	p, old := &iam.Policy{Name: name, Path: "/"}, i.state.PolicyNamed(name)
 	if old != nil && old.BuiltIn() && old.Document() != text && !has(i.Policies, name+iam.ImportedSuffix) {
 		p.Name += iam.ImportedSuffix
 		old = i.state.PolicyNamed(p.Name)
@@ -198,15 +218,10 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	if old != nil {
 		differs, p = map[string]bool{"document": old.Document() != text}, old
 	}
-	ok, err := i.reconcile(api.PolicyEntity, p.Name, differs, func() error {
+	ok, err = i.reconcile(api.PolicyEntity, p.Name, differs, func() error {
 		return i.iam.Directory().PutPolicy(i.ctx, p.Name, text)
 	})
-	if !ok {
-		return err
-	}
-	i.policies[name] = rights{arn: p.ARN(), usable: true, denies: denies}
-	i.result.Added.Policies = append(i.result.Added.Policies, name)
-	return nil
+	return p.ARN(), ok, err
 }
 
 // attached reports whether a policy belongs to a user or group of the export.
