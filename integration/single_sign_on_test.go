@@ -19,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
 const (
@@ -152,6 +153,10 @@ func TestSingleSignOnPolicies(t *testing.T) {
 		s.expect(s.signOn(impostor, "").keys(), "cp FILE s/homes/"+key, allowed)
 	}
 
+	intruder := company.Token("k1", map[string]any{"email": "ann/private", "groups": "authors"})
+	s.expect(s.signOn(intruder, "").keys(), "cp FILE s/homes/ann/private/a", false)
+	s.expect(s.signOn(intruder, "").keys(), "cp FILE s/homes/authors/a", true)
+
 	keys := s.signOn(author, "").keys()
 	administrator := s.signOn(company.Token("k1", map[string]any{"groups": "chess, consoleAdmin"}), "").keys()
 	s.expect(administrator, "admin policy remove s authors", true)
@@ -195,6 +200,27 @@ func TestSingleSignOnUsesTheImportedBuiltInPolicy(t *testing.T) {
 	}
 }
 
+func TestSingleSignOnRefusesPoliciesThatWereNotImported(t *testing.T) {
+	t.Parallel()
+	s, company, _ := startSignOn(t, "claim.name", "groups")
+	export, file := api.NewIAM(), filepath.Join(t.TempDir(), "iam.zip")
+	for name, effect := range map[string]string{"readonly": "Allow", "interns": "Deny"} {
+		export.Policies[name] = []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "` + effect + `",
+			"Action": "s3:GetObject", "Resource": "arn:aws:s3:::homes/${jwt:groups}/*"}]}`)
+	}
+	zipped, err := export.Zip()
+	check(t, err)
+	check(t, os.WriteFile(file, zipped, 0o600))
+	output, _ := s.mc(signOnRoot, "admin cluster iam import s "+file)
+	for groups, want := range map[string]string{
+		"readwrite": "", "readonly": "AccessDenied", "readwrite,interns": "AccessDenied",
+	} {
+		if got := s.signOn(company.Token("k1", map[string]any{"groups": groups}), "").Code; got != want {
+			t.Errorf("%s: %q, want %q; the import printed: %s", groups, got, want, output)
+		}
+	}
+}
+
 func TestSingleSignOnRolePolicy(t *testing.T) {
 	t.Parallel()
 	s, company, _ := startSignOn(t, "role.policy", "readwrite")
@@ -221,7 +247,6 @@ func TestSingleSignOnRefusesTokens(t *testing.T) {
 		{company, map[string]any{"groups": "AdministratorAccess"}, "AccessDenied"},
 		{company, map[string]any{"groups": []string{"team,consoleAdmin"}}, "AccessDenied"},
 		{company, map[string]any{"groups": []string{" consoleAdmin"}}, "AccessDenied"},
-		{company, map[string]any{"preferred_username": "ann/private"}, "InvalidIdentityToken"},
 	} {
 		claims := map[string]any{"groups": "readwrite"}
 		maps.Copy(claims, c.changes)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -112,7 +113,7 @@ func scope(supported []string) string {
 }
 
 // Redeem exchanges a code for an identity token. r provides the condition keys of the request.
-func (s *Service) Redeem(ctx context.Context, r *Request, code Code) (*SignIn, error) {
+func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, code Code) (*SignIn, error) {
 	state, err := s.dir.State(ctx, 0)
 	if err != nil {
 		return nil, err
@@ -126,7 +127,7 @@ func (s *Service) Redeem(ctx context.Context, r *Request, code Code) (*SignIn, e
 	if p == nil {
 		return nil, noSuchEntity("identity provider", code.Provider)
 	}
-	raw, err := s.oidc.redeem(ctx, p, code)
+	raw, err := s.oidc.redeem(ctx, p, sender, code)
 	if err != nil {
 		return nil, err
 	}
@@ -160,19 +161,20 @@ func (c *call) webRoles(p *Provider) []*Identity {
 }
 
 // redeem sends a code to the provider and returns the identity token.
-func (v *verifier) redeem(ctx context.Context, p *Provider, code Code) (string, error) {
+func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, code Code) (string, error) {
 	id, _ := p.client()
 	if id == "" {
 		return "", noSuchEntity("identity provider for the console", p.Name)
 	}
-	if !v.redeems.Allow() {
+	if err := v.awaitTurn(ctx, sender); err != nil {
 		return "", s3err.SlowDown
 	}
 	provider, err := v.discover(ctx, p)
 	if err != nil {
 		return "", err
 	}
-	if !p.mayRedeemAt(provider.Endpoint().TokenURL) {
+	// The operator of the gateway chose the provider of single sign-on, so it may name another host, as Google does.
+	if p.signOn == nil && !sameHost(p.URL, provider.Endpoint().TokenURL) {
 		return "", fail(http.StatusBadRequest, "IDPCommunicationError",
 			"The token endpoint of the identity provider %s is at another address.", p.URL)
 	}
@@ -200,20 +202,27 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, code Code) (string, 
 	return raw, nil
 }
 
+// awaitTurn waits until the rate limit allows another code. Senders take turns, so that a flood of invalid codes only
+// delays the codes of others. A /64 network of IPv6 counts as one sender, because one host can use all its addresses.
+func (v *verifier) awaitTurn(ctx context.Context, sender netip.Addr) error {
+	if sender = sender.Unmap(); sender.Is6() {
+		sender = netip.PrefixFrom(sender, 64).Masked().Addr()
+	}
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	done, err := v.senders.Wait(ctx, sender.String())
+	if err != nil {
+		return err
+	}
+	defer done()
+	return v.redeems.Wait(ctx)
+}
+
 // redeemErrors are the codes in RFC 6749 for a refused code. Anyone can send codes, so nothing else of the provider's
 // response is shown.
 var redeemErrors = []string{
 	"invalid_request", "invalid_client", "invalid_grant",
 	"unauthorized_client", "unsupported_grant_type", "invalid_scope",
-}
-
-// mayRedeemAt reports whether codes may be sent to a token endpoint. The provider of single sign-on was chosen by the
-// operator of the gateway, so it may name another host, as Google does. It may not take the client secret out of TLS.
-func (p *Provider) mayRedeemAt(endpoint string) bool {
-	if p.signOn != nil {
-		return strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(p.signOn.ConfigURL, "http://")
-	}
-	return sameHost(p.URL, endpoint)
 }
 
 // sameHost reports whether two URLs have the same scheme, host and port. The gateway sends codes only to the host of

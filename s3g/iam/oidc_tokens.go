@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/fairqueue"
 )
 
 // verifier verifies the tokens of identity providers. It fetches the keys of the providers with a
@@ -27,7 +28,8 @@ type verifier struct {
 	client  *http.Client
 	direct  http.RoundTripper // without the cache of client
 	now     func() time.Time
-	redeems *rate.Limiter // codes of browsers
+	redeems *rate.Limiter   // codes of browsers
+	senders fairqueue.Queue // of the codes that wait for redeems
 }
 
 const (
@@ -36,6 +38,7 @@ const (
 	staleFor     = time.Hour // if a provider does not respond, its last response remains valid for this time
 	maxFetched   = 1 << 20
 	tokenGrace   = 5 * time.Minute // AWS's
+	maxRedirects = 10
 	maxWebToken  = 20_000
 	redeemRate   = 10 // per second: anyone can send codes
 )
@@ -43,7 +46,21 @@ const (
 func newVerifier(now func() time.Time, direct http.RoundTripper) *verifier {
 	return &verifier{now: now, direct: direct, redeems: rate.NewLimiter(redeemRate, 2*redeemRate), client: &http.Client{
 		Timeout: fetchTimeout, Transport: &fetcher{now: now, next: direct, known: map[string]*fetched{}},
+		CheckRedirect: checkRedirect,
 	}}
+}
+
+func checkRedirect(next *http.Request, earlier []*http.Request) error {
+	if len(earlier) >= maxRedirects || leavesTLS(earlier[0].URL.String(), next.URL.String()) {
+		return http.ErrUseLastResponse
+	}
+	return nil
+}
+
+// leavesTLS reports whether an HTTPS URL leads to an HTTP URL. An attacker on the network could then replace the keys
+// of the provider, or read passwords and the client secret.
+func leavesTLS(from, to string) bool {
+	return strings.HasPrefix(strings.ToLower(from), "https:") && strings.HasPrefix(strings.ToLower(to), "http:")
 }
 
 func invalidToken(format string, args ...any) error {
@@ -101,10 +118,19 @@ func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, e
 	if p.signOn != nil { // the document is at another address, but tokens must still have the issuer p.URL
 		ctx, address = oidc.InsecureIssuerURLContext(ctx, p.URL), strings.TrimSuffix(p.signOn.ConfigURL, discoveryPath)
 	}
+	var document struct {
+		Keys string `json:"jwks_uri"`
+	}
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, v.client), address)
-	if err != nil {
+	if err != nil || provider.Claims(&document) != nil {
 		return nil, fail(http.StatusBadRequest, "IDPCommunicationError",
 			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)
+	}
+	for _, endpoint := range []string{document.Keys, provider.Endpoint().AuthURL, provider.Endpoint().TokenURL} {
+		if leavesTLS(address, endpoint) {
+			return nil, fail(http.StatusBadRequest, "IDPCommunicationError",
+				"The configuration of the identity provider %s names an endpoint without HTTPS.", p.URL)
+		}
 	}
 	return provider, nil
 }

@@ -114,7 +114,7 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 	if len(arns) > 0 {
 		return arns, nil
 	}
-	for _, name := range policyNames(c.web.claims[settings.Claim]) {
+	for _, name := range namesInClaim(c.web.claims[settings.Claim]) {
 		if p := c.state.signOnPolicy(name); p != nil && p.claimable() {
 			arns = append(arns, p.ARN())
 		}
@@ -138,9 +138,9 @@ func (s *State) signOnPolicy(name string) *Policy {
 	return p
 }
 
-// policyNames returns the names in a claim, which is a list or a text with commas. The items of a list are taken
+// namesInClaim returns the names in a claim, which is a list or a text with commas. The items of a list are taken
 // literally, so that the group "team,consoleAdmin" does not stand for consoleAdmin.
-func policyNames(claim any) (names []string) {
+func namesInClaim(claim any) (names []string) {
 	text, isText := claim.(string)
 	if !isText {
 		return claimValues(claim)
@@ -149,14 +149,6 @@ func policyNames(claim any) (names []string) {
 		names = append(names, strings.TrimSpace(name))
 	}
 	return names
-}
-
-// hasSlashInName reports whether a user name would reach into the folder of another person, as "ann/private" does.
-func hasSlashInName(claims map[string]any) bool {
-	return slices.ContainsFunc([]string{"email", "preferred_username", "upn"}, func(claim string) bool {
-		name, _ := claims[claim].(string)
-		return strings.Contains(name, "/")
-	})
 }
 
 // claimable reports whether a claim can name the policy. Of the built-in policies, only MinIO's count: a company's
@@ -175,8 +167,6 @@ func (c *call) beginSignOn(p *Provider) (fields, error) {
 		return nil, expiredToken(id.Expiry)
 	case id.Subject == "":
 		return nil, invalidToken("The web identity token has no subject.")
-	case hasSlashInName(c.web.claims):
-		return nil, invalidToken("The user name or the address in the web identity token has a slash.")
 	case c.state.role(c.roleARN()) != nil: // any other ARN is a placeholder, or MinIO's name for the role policy
 		return nil, accessDenied("To assume a role, the identity provider must be created in IAM.")
 	}
@@ -210,9 +200,13 @@ func jwtKeys(claims map[string]any) map[string][]string {
 			keys["jwt:"+name] = []string{text}
 		}
 	}
-	unverified := slices.Contains(claimValues(claims["email_verified"]), "false")
-	if address := keys[authz.EmailKey]; address != nil && unverified {
-		keys[authz.EmailKey] = append(address, "")
+	for _, name := range []string{"email", "phone_number"} {
+		if verified, ok := claims[name+"_verified"]; ok && !strings.EqualFold(fmt.Sprint(verified), "true") {
+			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], "jwt:"+name)
+		}
+	}
+	if text, _ := claims["groups"].(string); strings.Contains(text, ",") {
+		keys[authz.GroupsInText] = namesInClaim(text)
 	}
 	return keys
 }
@@ -223,6 +217,9 @@ func (s *State) signOnCaller(t *token) *Caller {
 	arn := signOnPrefix + t.ID
 	p := &authz.Principal{Name: arn}
 	for _, policy := range t.Attached {
+		if named := s.Policy(policy); named != nil && named.BuiltIn() { // the session may be older than an import
+			policy = s.signOnPolicy(named.Name).ARN()
+		}
 		p.Policies = append(p.Policies, s.attached(policy))
 	}
 	keys := conditionKeys(arn, t.ID, "FederatedUser", nil)

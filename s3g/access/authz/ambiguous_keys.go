@@ -1,71 +1,84 @@
 package authz
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
-// The names of tags have no case in AWS's language, so a variable such as ${s3:ExistingObjectTag/team} has two values
-// if an object has the tags "team" and "Team". If it then had none, adding a tag would turn off a Deny.
+// Some condition keys can be read in several ways. An Allow must then match with each reading, and a Deny with one.
+//
+//   - The names of tags have no case in AWS's language, so ${s3:ExistingObjectTag/team} has two readings if an object
+//     has the tags "team" and "Team". If the variable then had no value, adding a tag would turn off a Deny.
+//   - An unverified claim may belong to another person, so the claim is also read as absent.
+//   - So is a claim in a variable that could reach into the folder of another person, as "ann/private" does.
+//   - Groups that come as a text with commas are one group on MinIO, although the provider may mean several.
 
-// EmailKey is the condition key for the address of a user of single sign-on. An unverified address may or may not be
-// the user's, so the key then has two values: the address, and "" for no address.
-const EmailKey = "jwt:email"
+// These keys describe the claims of single sign-on. Policies cannot use them, because the names have capital letters.
+const (
+	UnverifiedClaims = "jwt:Unverified"   // the keys of the claims that the provider marks as unverified
+	GroupsInText     = "jwt:GroupsInText" // the parts of a groups claim that is a text with commas
+)
+
+// ambiguousKey is a condition key of a statement that can have several readings.
+type ambiguousKey struct {
+	name       string
+	isVariable bool
+}
+
+func (k ambiguousKey) isTag() bool { return stem(k.name) != k.name }
+
+func (k ambiguousKey) isGroups() bool { return k.name == "jwt:groups" || k.name == "aws:groups" }
 
 // findAmbiguousKeys sets ambiguousKeys.
 func (s *statement) findAmbiguousKeys() {
+	add := func(k ambiguousKey) {
+		ambiguous := IsClaimKey(k.name) || k.isGroups() || (k.isVariable && k.isTag())
+		if ambiguous && !slices.Contains(s.ambiguousKeys, k) {
+			s.ambiguousKeys = append(s.ambiguousKeys, k)
+		}
+	}
 	patterns := slices.Clone(s.resources)
 	for i := range s.conditions {
 		patterns = append(patterns, s.conditions[i].values...)
-		if s.conditions[i].key == EmailKey {
-			s.ambiguousKeys = []string{EmailKey}
-		}
+		add(ambiguousKey{name: s.conditions[i].key})
 	}
 	for _, p := range patterns {
 		for _, v := range p.vars {
-			isTag := stem(v.name) != v.name
-			if (isTag || v.name == EmailKey) && !slices.Contains(s.ambiguousKeys, v.name) {
-				s.ambiguousKeys = append(s.ambiguousKeys, v.name)
-			}
+			add(ambiguousKey{name: v.name, isVariable: true})
 		}
 	}
 }
 
-// ambiguousKey returns one of the ambiguousKeys that has several values in q, if there is one.
-func (s *statement) ambiguousKey(q *Question) (name string, values []string) {
-	for _, name := range s.ambiguousKeys {
-		if q.ConditionKeys != nil && q.budget().spend(stepsPerValue) {
-			if values := q.ConditionKeys.Values(name); len(values) > 1 {
-				return name, values
-			}
-		}
+// readings returns the values of the key in each of its readings, or nil if the key has only one reading in q.
+func (k ambiguousKey) readings(q *Question) [][]string {
+	if q.ConditionKeys == nil || !q.budget().spend(stepsPerValue) {
+		return nil
 	}
-	return "", nil
+	keys := q.ConditionKeys
+	switch values := keys.Values(k.name); {
+	case k.isTag() && len(values) > 1:
+		return slices.Collect(slices.Chunk(values, 1))
+	case k.isTag(), len(values) != 1:
+		return nil
+	case k.isVariable && !namesOneFolder(values[0]), slices.Contains(keys.Values(UnverifiedClaims), k.name):
+		return [][]string{values, nil}
+	case k.isGroups() && len(keys.Values(GroupsInText)) > 0:
+		return [][]string{values, slices.Concat(values, keys.Values(GroupsInText))}
+	}
+	return nil
 }
 
-// matchesWith reports whether an Allow matches with each of the values of a key, or a Deny with one of them.
-func (s *statement) matchesWith(q *Question, name string, values []string) bool {
-	one := *q
-	one.Budget = q.budget()
-	for _, v := range values {
-		one.ConditionKeys = withValue{q.ConditionKeys, name, v}
-		if ok, _ := s.matches(&one); ok != s.allow {
+func namesOneFolder(value string) bool { return value != "" && !strings.Contains(value, "/") }
+
+// matchesReadings reports whether an Allow matches with each reading of ambiguousKeys[n], or a Deny with one.
+func (s *statement) matchesReadings(q *Question, n int, readings [][]string) bool {
+	one, rest := *q, *s
+	one.Budget, rest.ambiguousKeys = q.budget(), s.ambiguousKeys[n+1:]
+	for _, values := range readings {
+		one.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
+		if ok, _ := rest.matches(&one); ok != s.allow {
 			return ok
 		}
 	}
 	return s.allow
-}
-
-// withValue gives one key another value.
-type withValue struct {
-	others      ConditionKeys
-	name, value string
-}
-
-// Values implements ConditionKeys.
-func (w withValue) Values(name string) []string {
-	switch {
-	case name != w.name:
-		return w.others.Values(name)
-	case name == EmailKey && w.value == "":
-		return nil
-	}
-	return []string{w.value}
 }

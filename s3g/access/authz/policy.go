@@ -25,7 +25,7 @@ type statement struct {
 	wholeARN      bool      // resources are complete ARNs
 	notResource   bool
 	conditions    []condition
-	ambiguousKeys []string // its variables that stand for tags, and EmailKey if the statement uses it
+	ambiguousKeys []ambiguousKey
 }
 
 // name returns the name of the statement for the reason of a decision.
@@ -44,11 +44,15 @@ func (s *statement) matches(q *Question) (bool, naming) {
 		}
 	}
 	how := s.naming(q)
-	switch name, values := s.ambiguousKey(q); {
-	case how == notNamed:
+	if how == notNamed {
 		return false, notNamed
-	case values != nil:
-		return s.matchesWith(q, name, values), how
+	}
+	for n, key := range s.ambiguousKeys {
+		if readings := key.readings(q); readings != nil {
+			return s.matchesReadings(q, n, readings), how
+		}
+	}
+	switch {
 	case s.minio:
 		return s.appliesOnMinIO(q) && s.holds(q), how
 	case q.Alias != "" && s.hasOf(q, "admin:", q.Alias):

@@ -51,7 +51,7 @@ func (c *Service) RedeemSignIn(w http.ResponseWriter, r *request.Request, on *re
 			"The document must have the code of an identity provider for the console at this address.")
 	}
 	in, err := c.Access.IAM.Redeem(r.Context(), &iam.Request{ID: r.ID, ConditionKeys: &access.ConditionKeys{R: r}},
-		code)
+		r.Client.Addr, code)
 	if err == nil {
 		return request.WriteJSON(w, in)
 	}
