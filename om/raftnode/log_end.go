@@ -5,6 +5,7 @@ package raftnode
 // the table lacks these entries too. This file provides the evidence that the log was longer.
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,11 +15,14 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
 const (
 	// reachedKey names the index in the file of votes that the log is known to have reached.
 	reachedKey = "LogReached"
+	// segmentHeader is the size of the header of raft-wal's segments.
+	segmentHeader = 32
 	// frameHeader is the size of the header of raft-wal's frames, and their alignment. The header has a type in its
 	// first byte, and the length of an entry or the checksum of a write in its last four bytes.
 	frameHeader = 8
@@ -37,6 +41,42 @@ func (s *logStore) recordReached(index uint64) error {
 
 // reached returns the highest index that recordReached has recorded, or 0.
 func (s *logStore) reached() (uint64, error) { return s.votes.GetUint64([]byte(reachedKey)) }
+
+// checkNotTruncated returns ErrCorruptLog if the last segment is shorter than size, unless only unused space is
+// missing. It reports whether the segment is shorter.
+//
+// Invariant: a segment is allocated in its full size before its first write. So a torn write never shortens the file.
+func checkNotTruncated(path string, size uint32) (short bool, err error) {
+	if info, err := os.Stat(path); err != nil || info.Size() >= int64(size) {
+		return false, err
+	}
+	content, err := os.ReadFile(path)
+	if err != nil || len(bytes.TrimLeft(content, "\x00")) == 0 { // the allocation was interrupted
+		return true, err
+	}
+	for at := segmentHeader; at+frameHeader <= len(content); {
+		switch content[at] {
+		case segment.FrameInvalid:
+			return true, nil
+		case segment.FrameCommit:
+			at += frameHeader
+		default:
+			at += frameSize(content[at:])
+		}
+	}
+	return true, fmt.Errorf("%w: %s was truncated to %d of its %d bytes", ErrCorruptLog, path, len(content), size)
+}
+
+// completeAllocation extends the last segment to its full size, unless the segment may have lost entries.
+func completeAllocation(path string, size uint32) error {
+	if short, err := checkNotTruncated(path, size); err != nil || !short {
+		return err
+	}
+	if err := os.Truncate(path, int64(size)); err != nil {
+		return err
+	}
+	return atomicfile.Sync(path)
+}
 
 // checkNoLaterWrite returns ErrCorruptLog if the last segment has a complete write beyond the end that raft-wal has
 // found. It protects the entries that recordReached has not covered yet. base is the first index of the segment.

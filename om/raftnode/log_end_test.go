@@ -113,3 +113,43 @@ func TestLogThatLostItsEndIsRefusedAfterAPowerFailure(t *testing.T) {
 		}
 	})
 }
+
+func TestTruncationIsDistinguishedFromATornWrite(t *testing.T) {
+	dir := testenv.FastTempDir(t)
+	s, store := testLog(t, dir, smallSegment)
+	store(3, make([]byte, 40))
+	if err := s.close(); err != nil {
+		t.Fatal(err)
+	}
+	path, whole := onlySegment(t, dir)
+	written := len(bytes.TrimRight(whole, "\x00"))
+	for size := 1; size < written; size++ {
+		if last, err := readableEnd(t, path, whole[:size]); err == nil {
+			t.Fatalf("with %d of %d bytes, the log silently ends at entry %d", size, written, last)
+		}
+	}
+	if last, err := readableEnd(t, path, whole[:written+2*frameHeader]); err != nil || last != 3 {
+		t.Errorf("without its unused space, the log ends at entry %d: %v", last, err)
+	}
+}
+
+// A crash or a full disk can interrupt the allocation of a new segment.
+func TestPartlyAllocatedSegmentIsNotTakenForTruncated(t *testing.T) {
+	for _, size := range []int64{0, 64} {
+		dir := testenv.FastTempDir(t)
+		s, _ := testLog(t, dir, smallSegment)
+		path, _ := onlySegment(t, dir)
+		if err := errors.Join(s.close(), os.Truncate(path, size)); err != nil {
+			t.Fatal(err)
+		}
+		s, store := testLog(t, dir, smallSegment)
+		store(3, nil)
+		if err := s.close(); err != nil {
+			t.Fatal(err)
+		}
+		_, content := onlySegment(t, dir)
+		if last, err := readableEnd(t, path, content); err != nil || last != 3 {
+			t.Errorf("size %d: the log ends at entry %d: %v", size, last, err)
+		}
+	}
+}

@@ -39,6 +39,9 @@ func prepareTail(dir string, meta types.MetaStore) error {
 	if err := checkNoLaterWrite(path, tail.BaseIndex, recovered.(*segment.Writer)); err != nil {
 		return err
 	}
+	if err := completeAllocation(path, tail.SizeLimit); err != nil {
+		return err
+	}
 	sealed, err := readSeal(dir, *tail, recovered)
 	if err != nil || sealed == nil {
 		return err

@@ -13,7 +13,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/segment"
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -35,8 +37,6 @@ type logStore struct {
 	files  []io.Closer
 	purged uint64 // if the log was empty when it was opened: the last index that it had, 0 if none
 
-	inPlace func() error // fails if the next start would open another log; nil for a journal
-
 	log     zerolog.Logger
 	covered atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
 	dropped atomic.Uint64 // how often GetLog has deleted a bad record
@@ -48,7 +48,7 @@ type logStore struct {
 // recordWriter is the part of the log that can fail or hang.
 type recordWriter interface{ StoreLogs([]*raft.Log) error }
 
-func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error) {
+func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, error) {
 	if err := atomicfile.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -56,12 +56,17 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 		return nil, err
 	}
 	meta := &metadb.BoltMetaDB{}
+	files := &segmentFiles{VFS: walfs.New(), log: new(zerolog.Nop())}
 	var w *wal.WAL
 	err := recoverFaults(func() (err error) {
 		if err := prepareTail(dir, meta); err != nil {
 			return err
 		}
-		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segment))
+		if files.list, err = identify(filepath.Join(dir, metadb.FileName)); err != nil {
+			return err
+		}
+		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segmentSize),
+			wal.WithSegmentFiler(segment.NewFiler(dir, files)))
 		if errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("%w: %s does not list every segment: %w", ErrDamaged, metadb.FileName, err)
 		}
@@ -75,26 +80,11 @@ func openLogStore(dir string, segment int, fatal func(error)) (*logStore, error)
 		return nil, errors.Join(fmt.Errorf("open votes: %w", err), w.Close(), meta.Close())
 	}
 	s := newLogStore(w, v, fatal, w, meta) // raft-wal leaves meta open and locked
-	if s.purged, err = purgedIndex(dir, w, meta); err == nil {
-		s.inPlace, err = sameFileCheck(filepath.Join(dir, metadb.FileName))
-	}
-	if err != nil {
+	files.log = &s.log
+	if s.purged, err = purgedIndex(dir, w, meta); err != nil {
 		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), s.close())
 	}
 	return s, nil
-}
-
-// sameFileCheck returns a function that fails once another file has this path, as after a mount over one of its
-// folders. A missing file does not count, because the next start reports that as damage.
-func sameFileCheck(path string) (func() error, error) {
-	opened, err := os.Stat(path)
-	return func() error {
-		if now, err := os.Stat(path); err == nil && !os.SameFile(opened, now) {
-			return fmt.Errorf("%s was replaced while it was in use, perhaps because its disk was mounted late. "+
-				"Start again to use what is there", filepath.Dir(path))
-		}
-		return nil
-	}, err
 }
 
 // checkSegmentList returns ErrDamaged if the log has lost its list of segments. raft-wal would begin an empty log.
@@ -159,9 +149,6 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	s.writing.Store(max(1, int64(s.age())))
 	err := s.writer.StoreLogs(checked)
-	if err == nil && s.inPlace != nil {
-		err = s.inPlace()
-	}
 	s.writing.Store(0)
 	if err != nil {
 		s.fatal(fmt.Errorf("write raft log: %w", err))

@@ -92,6 +92,9 @@ func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
 		}
 		return info.MaxIndex, sealed.Close()
 	}
+	if _, err := checkNotTruncated(filepath.Join(dir, segment.FileName(info)), info.SizeLimit); err != nil {
+		return 0, err
+	}
 	tail, err := files.RecoverTail(info)
 	if err != nil {
 		return 0, err

@@ -1,0 +1,58 @@
+package raftnode
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+func TestWriteRestoresADeletedOrReplacedSegment(t *testing.T) {
+	for name, lose := range map[string]func(path string, older []byte) error{
+		"deleted":  func(path string, _ []byte) error { return os.Remove(path) },
+		"replaced": func(path string, older []byte) error { return atomicfile.ReplaceFile(path, older, atomicfile.Sync) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := testenv.FastTempDir(t)
+			for _, want := range []uint64{4, 8} { // a new segment, then a reopened one
+				s, store := testLog(t, dir, smallSegment)
+				store(1, nil)
+				path, older := onlySegment(t, dir)
+				store(1, nil)
+				if err := lose(path, older); err != nil {
+					t.Fatal(err)
+				}
+				store(2, nil)
+				if err := errors.Join(s.GetLog(want, new(raft.Log)), s.close()); err != nil {
+					t.Fatal(err)
+				}
+				_, content := onlySegment(t, dir)
+				if last, err := readableEnd(t, path, content); err != nil || last != want {
+					t.Fatalf("the log ends at entry %d instead of %d: %v", last, want, err)
+				}
+			}
+		})
+	}
+}
+
+// The other directory may belong to another store, whose disk was mounted late.
+func TestSegmentInAnotherDirectoryIsNotOverwritten(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	s, store := testLog(t, dir, smallSegment)
+	store(1, nil)
+	if err := errors.Join(os.Rename(dir, dir+".old"), os.CopyFS(dir, os.DirFS(dir+".old"))); err != nil {
+		t.Fatal(err)
+	}
+	_, before := onlySegment(t, dir)
+	s.fatal = func(error) {} // StoreLog returns the error too
+	err := s.StoreLog(&raft.Log{Index: 2})
+	if _, after := onlySegment(t, dir); err == nil || !bytes.Equal(before, after) {
+		t.Errorf("the write has succeeded, or has changed the other segment: %v", err)
+	}
+}
