@@ -146,3 +146,7 @@ func (id missing) Write(context.Context, *dnpb.WriteRequest, []byte) error { ret
 func (id missing) Read(context.Context, *dnpb.ReadRequest, []byte) (*dnpb.ReadResponse, []byte, error) {
 	return nil, nil, id.err()
 }
+
+func (id missing) ListBlocks(context.Context, *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	return nil, id.err()
+}

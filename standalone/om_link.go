@@ -186,7 +186,9 @@ func RunOM(environ []string, out, errout io.Writer) int {
 			return nil, err
 		}
 		cfg.Traces, dir = traces, cfg.Dir
-		return openLinkedOM(cfg, log)
+		// The level of the program hides warnings about the settings, which the server has already given.
+		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.
+		return openLinkedOM(cfg, log.Level(min(log.GetLevel(), zerolog.WarnLevel)))
 	}
 	code := program.Run(ctx, nil, environ, out, errout)
 	if ctx.Err() == nil && raftnode.Refused(dir) {

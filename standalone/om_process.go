@@ -287,6 +287,7 @@ func (o *omOutput) Write(p []byte) (int, error) {
 	}
 	o.unfinished = text[end:]
 	for line := range strings.Lines(strings.TrimSpace(text[:end])) {
+		previous := o.last
 		if o.last = strings.TrimSpace(line); o.panic != "" || strings.HasPrefix(line, "SCHED ") { // QUIET_MONITOR
 			o.log.Debug().Msg(o.last)
 			continue
@@ -294,7 +295,7 @@ func (o *omOutput) Write(p []byte) (int, error) {
 		if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
 			o.panic = o.last
 		}
-		var entry struct{ Message, Error string }
+		var entry struct{ Level, Message, Error string }
 		if json.Unmarshal([]byte(line), &entry) != nil {
 			o.log.Warn().Msg(o.last)
 			continue
@@ -303,6 +304,9 @@ func (o *omOutput) Write(p []byte) (int, error) {
 			o.log.Warn().RawJSON("line", []byte(o.last)).Msg(entry.Message)
 		}
 		o.last = cmp.Or(entry.Error, entry.Message)
+		if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit
+			o.last = previous
+		}
 	}
 	return len(p), nil
 }

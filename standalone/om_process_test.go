@@ -1,13 +1,19 @@
 package standalone
 
 import (
+	"context"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Go's runtime writes a line in many pieces.
@@ -47,4 +53,23 @@ func TestOMEndsWhenItIsReady(t *testing.T) {
 		return cmd
 	}
 	start(t, o)
+}
+
+func TestWarningsOfOMReachTheLog(t *testing.T) {
+	t.Parallel()
+	waiting, logged := context.WithTimeout(t.Context(), time.Minute)
+	defer logged()
+	log := zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+		if message == "client reported a bad replica" {
+			logged()
+		}
+	}))
+	dirs := []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}
+	c := start(t, Options{DataDirs: dirs, OM: omCommand, Log: log})
+	if _, err := c.om.Submit(t.Context(), ompb.New(&ompb.ReportBadReplica{})); err != nil {
+		t.Fatal(err)
+	}
+	if <-waiting.Done(); errors.Is(waiting.Err(), context.DeadlineExceeded) {
+		t.Error("the log says nothing about the damaged replica")
+	}
 }
