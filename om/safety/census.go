@@ -34,6 +34,8 @@ type Server struct {
 	Disks         []Disk
 	BootID        string // the same for all processes on one kernel
 	Machine, Rack string // as configured
+
+	Keys []string // of a gateway: the fingerprints of its encryption keys, of which the first encrypts
 }
 
 // Disk is a directory of a server.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -98,7 +99,7 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 		a := g.byID[id]
 		host, _, _ := net.SplitHostPort(a.Name) // "" is no name
 		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Name, Names: []string{a.Name, host},
-			Machine: a.Machine, BootID: a.BootId}
+			Machine: a.Machine, BootID: a.BootId, Keys: a.EncryptionKeys}
 		switch {
 		case a.at.After(asked):
 			s.Condition = Good
@@ -120,6 +121,32 @@ func (c *Census) AddGateways(gateways []Server) {
 		c.Services = append(c.Services, restoreService(gateways))
 	}
 	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
+	c.Services = append(c.Services, decryptionServices(gateways)...)
+}
+
+// decryptionServices returns a service for each key with which one running gateway encrypts, and which another lacks.
+func decryptionServices(gateways []Server) (services []Service) {
+	running := slices.DeleteFunc(slices.Clone(gateways), func(s Server) bool { return s.Condition == Gone })
+	inUse := map[string]bool{}
+	for _, s := range running {
+		if len(s.Keys) > 0 {
+			inUse[s.Keys[0]] = true
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(inUse)) {
+		id, _, _ := strings.Cut(key, ":")
+		service := Service{Group: Group{Need: 1},
+			Outage: "No other gateway has the encryption key " + id + ", so its objects could not be read."}
+		for _, s := range running {
+			if slices.Contains(s.Keys, key) {
+				service.Copies = append(service.Copies, Copy{s.ID, Good})
+			}
+		}
+		if len(service.Copies) < len(running) {
+			services = append(services, service)
+		}
+	}
+	return services
 }
 
 // restoreService needs every running gateway, because om does not know which of them can read the backup.

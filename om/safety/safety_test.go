@@ -171,6 +171,11 @@ func TestGatewaysThatAreNeeded(t *testing.T) {
 	if mayStop("a:1", Server{ID: "backup", Kind: Backup, Condition: Good}) {
 		t.Error("a gateway may stop during a restore")
 	}
+	g.Announce(&ompb.AnnounceGateway{Name: "c:1", EncryptionKeys: []string{"k1:1", "retired:0"}})
+	g.Announce(&ompb.AnnounceGateway{Name: "d:1", EncryptionKeys: []string{"k2:2", "k1:1"}})
+	if !mayStop("c:1") || mayStop("d:1") {
+		t.Error("only the gateway that alone can read its new objects is needed")
+	}
 }
 
 // Two datanodes take a write if the others are stopped, but not while a full one runs.
