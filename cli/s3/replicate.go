@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/url"
 	"strings"
 	"time"
@@ -39,11 +40,13 @@ func NewReplicateCommand(s *cli.Session) *cobra.Command {
 			}),
 		onTargets("backlog <bucket> [<url>]", "List the changes that have failed or wait",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error { return printBacklog(ctx, s, c, t) }),
-		onTargets("wait <bucket> [<url>]", "Wait until no change waits, and fail if a target then differs",
+		onTargets("wait <bucket> [<url>]", "Wait until no change waits, then download all copies to compare them",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
+				fmt.Fprintf(s.Err, "When no change waits, every copy is downloaded from %s/%s and compared.\n",
+					t.URL, t.Bucket)
 				return awaitTarget(ctx, c, t, differencePatience)
 			}),
-		onTargets("resync <bucket> [<url>]", "Compare all objects with their copies, and send what a target lacks",
+		onTargets("resync <bucket> [<url>]", "Download all copies to compare them, and send what a target lacks",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
 				return s.Done(c.ResyncTarget(ctx, t.Source, t.ID), "The resync to %s/%s has begun.\n", t.URL, t.Bucket)
 			}),

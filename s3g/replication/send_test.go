@@ -132,6 +132,8 @@ func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case w.Code == http.StatusNotFound && r.URL.Query().Has("uploadId"):
 		fmt.Fprint(w, "<Error><Code>NoSuchUpload</Code></Error>")
+	case w.Code == http.StatusServiceUnavailable:
+		fmt.Fprint(w, "<Error><Code>SlowDown</Code></Error>")
 	case w.Code == http.StatusBadRequest && operation == "DELETE":
 		fmt.Fprint(w, "<Error><Code>InvalidArgument</Code><Message>Invalid version id specified</Message></Error>")
 	case r.Method == http.MethodPost:
@@ -262,6 +264,8 @@ func TestScanReadsEachCopy(t *testing.T) {
 		{"short content", "PUT failed", preparations{copied, func(s *scene) { s.content = "OU" }}},
 		{"wrong content", "PUT failed", preparations{knownSum, copied}},
 		{"a locked version", "PUT failed", preparations{copied, versioned, lost, targetAnswers("PUT", 403)}},
+		{"a busy target", "failed", preparations{copied, targetAnswers("GET", 503)}},
+		{"a failing proxy", "failed", preparations{copied, targetAnswers("GET", 502)}},
 		{"a forbidden read", "failed", preparations{copied, targetAnswers("GET", 403)}},
 		{"another ETag and other content", "failed", preparations{knownSum, versioned, encrypted}},
 	})

@@ -13,6 +13,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
@@ -50,7 +52,7 @@ func (v *version) readCopy(ctx context.Context, remote *s3client.Client, there s
 	request := there.Request(http.MethodGet, "")
 	request.Header.Set("Accept-Encoding", "identity")
 	resp, err := remote.Do(ctx, request)
-	if s3client.Status(err) >= http.StatusInternalServerError {
+	if reportsDamage(err) {
 		return fmt.Errorf("%w (%s)", errDamaged, s3client.Describe(err))
 	} else if err != nil {
 		return fmt.Errorf("the copy at the target cannot be read: %w", err)
@@ -71,6 +73,13 @@ func (v *version) readCopy(ctx context.Context, remote *s3client.Client, there s
 		}
 	}
 	return nil
+}
+
+// reportsDamage tells the error of a target that cannot read an object from that of a busy target or a proxy.
+func reportsDamage(err error) bool {
+	e, _ := errors.AsType[minio.ErrorResponse](err)
+	return e.StatusCode == http.StatusInternalServerError ||
+		(e.StatusCode == http.StatusServiceUnavailable && e.Code != "SlowDown")
 }
 
 // knownSums returns the parts of a version, at least one. Each ETag is the MD5 sum of the part, or "" if it is unknown.
