@@ -139,6 +139,7 @@ type fixture struct {
 	lost               uint64            // a block that the datanode lacks
 	freed              bool              // all blocks were deleted after om has listed them
 	restoring, lacking bool
+	gateways           []*ompb.AnnounceGateway
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -177,7 +178,7 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 	switch resp = new(ompb.Response); {
 	case req.GetGetBackupState() != nil:
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
-			Restoring: f.restoring, Lacking: f.lacking}}
+			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways}}
 	case req.GetGetGroup() != nil:
 		resp.Result = &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "c", Applied: f.index}}
 	case req.GetListContainerBlocks() != nil:

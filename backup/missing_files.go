@@ -17,7 +17,7 @@ import (
 const listedPerRound = 5000
 
 // confirmFiles fails if the repository lacks the newest point or a file that the point needs. The next round then
-// replaces the files. A large repository is not listed after every round.
+// replaces the files. The listing also shows rivals. A large repository is not listed after every round.
 func (w *Writer) confirmFiles(ctx context.Context) error {
 	if err := w.at.CheckSame(ctx); err != nil {
 		return err
@@ -38,7 +38,10 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 		return err
 	}
 	w.listed, w.sinceListing = len(files), 0
-	return w.dropUnlisted(ctx, files)
+	if err := w.dropUnlisted(ctx, files); err != nil {
+		return err
+	}
+	return w.noticeRivals(ctx, pointsAmong(files))
 }
 
 // dropUnlisted stops using the files that a listing lacks, and returns place.ErrDamaged if there are any.

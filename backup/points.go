@@ -113,15 +113,20 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 
 // Points lists the restore points of a backup, newest last. The points of a restored store come after all points of its
 // original. If the listing may be incomplete, Points returns the visible points together with place.ErrHidden.
-func Points(ctx context.Context, at *place.Place) (points []Point, err error) {
+func Points(ctx context.Context, at *place.Place) ([]Point, error) {
 	files, err := at.List(ctx, pointsFolder)
+	return pointsAmong(files), err
+}
+
+// pointsAmong returns the restore points in a listing, newest last.
+func pointsAmong(files place.Files) (points []Point) {
 	for name, sizes := range files {
 		if p, ok := parsePoint(name, slices.Min(sizes)); ok {
 			points = append(points, p)
 		}
 	}
 	slices.SortFunc(points, comparePoints)
-	return points, err
+	return points
 }
 
 // Genuine filters out files that are named like restore points but cannot be read or decrypted. junk

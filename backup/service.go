@@ -26,6 +26,9 @@ const lostAfter = 10 * time.Minute
 // lastRoundTimeout is how long Shutdown waits for the final restore point.
 const lastRoundTimeout = 15 * time.Second
 
+// slowDrain is how long a stopping gateway waits for its clients before it makes an additional restore point.
+const slowDrain = 2 * time.Second
+
 // Service is the part of a gateway that makes the backup, and serves it during a restore.
 type Service struct {
 	cfg     Config
@@ -35,6 +38,7 @@ type Service struct {
 	running sync.WaitGroup
 	began   time.Time
 
+	wake      chan struct{}   // starts a round before it is due
 	finishing context.Context // ends when the last round is due
 	finish    context.CancelFunc
 	leased    atomic.Bool // this gateway has the lease, or had it for the last round
@@ -67,7 +71,7 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(), tried: make(chan struct{})}
 	s.finishing, s.finish = context.WithCancel(ctx)
-	s.finished = make(chan error, 1)
+	s.finished, s.wake = make(chan error, 1), make(chan struct{}, 1)
 	s.offered, s.noteOffered = context.WithCancel(ctx)
 	s.running.Go(func() { s.serveRestore(ctx) })
 	if cfg.From != "" {
@@ -90,6 +94,18 @@ func (s *Service) run(ctx context.Context) error {
 		s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
 		ticks.Sleep(s.finishing, time.Second)
 	}
+}
+
+// WhileDraining calls drain, which waits for the gateway's clients, and starts a round if they are slow. The process
+// may be killed before it gets to Shutdown: by default, Docker waits only ten seconds.
+func (s *Service) WhileDraining(drain func() error) error {
+	defer time.AfterFunc(slowDrain, func() {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}).Stop()
+	return drain()
 }
 
 // Shutdown makes a final restore point, and closes the service. If no gateway has the lease, Shutdown waits for the
@@ -157,7 +173,7 @@ func (s *Service) backUp(ctx context.Context) error {
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.finishing, cancel)()
-	for pause := time.Duration(0); ticks.Sleep(regular, pause) && ctx.Err() == nil; {
+	for pause := time.Duration(0); ticks.Wait(regular, pause, s.wake) && ctx.Err() == nil; {
 		began := time.Now()
 		err := s.step(ctx, regular)
 		if regular.Err() != nil {
@@ -192,7 +208,9 @@ func (s *Service) step(ctx, regular context.Context) error {
 	}
 	began, err := time.Now(), s.checked
 	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {
-		err = s.round(ctx, w)
+		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
+			err = s.round(ctx, w)
+		}
 	}
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
@@ -200,6 +218,10 @@ func (s *Service) step(ctx, regular context.Context) error {
 		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
 			s.noteDamage()
 		}
+	}
+	if errors.Is(err, errOvertaken) {
+		s.note(func() { s.complete = time.Time{} })
+		return cmp.Or(w.rivals.cloneWarning(), err)
 	}
 	if err != nil {
 		if !errors.Is(s.checked, place.ErrDamaged) {
@@ -212,11 +234,23 @@ func (s *Service) step(ctx, regular context.Context) error {
 		return err
 	}
 	s.failing = time.Time{}
-	s.note(func() { s.complete = began })
-	return s.checked
+	return s.noteComplete(ctx, w, began)
 }
 
-// round makes a restore point if the store has changed, and confirms that the newest point has its files.
+// noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
+func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
+	if w.stopped { // a gateway with further keys continues the backup, and clones have been overtaken
+		s.note(func() { s.complete = began })
+		return nil
+	}
+	if _, err := s.store.CompareKeys(ctx); err != nil {
+		return err
+	}
+	s.note(func() { s.complete = began })
+	return cmp.Or(s.checked, w.rivals.cloneWarning())
+}
+
+// round makes a restore point if the store has changed, and confirms that a restore would find it, with its files.
 func (s *Service) round(ctx context.Context, w *Writer) error {
 	if err := w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter); err != nil {
 		return err
@@ -225,7 +259,7 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 	if errors.Is(err, place.ErrDamaged) {
 		s.noteDamage()
 	}
-	return err
+	return cmp.Or(err, w.confirmNewest())
 }
 
 func (s *Service) check(ctx context.Context, w *Writer) error {
@@ -238,10 +272,6 @@ func (s *Service) check(ctx context.Context, w *Writer) error {
 	}
 	if len(c.Damage) == 0 {
 		s.note(func() { s.verified, s.oldest = w.verified, cmp.Or(c.Oldest, s.oldest) })
-		if c.Shared {
-			return errors.New("a clone of this store adds restore points to the same backup, " +
-				"and a restore may return its state: stop it, or give it a place of its own")
-		}
 		return nil
 	}
 	s.noteDamage()

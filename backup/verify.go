@@ -30,7 +30,6 @@ type Checked struct {
 	Damage     []error   // of the newest point; the next round replaces what is damaged
 	MendedKeys []string  // key files that were damaged, and have been written again
 	Pruned     int       // files
-	Shared     bool      // since the last check, another writer has continued a chain of its own
 	Oldest     time.Time // of the points that remain
 }
 
@@ -64,7 +63,6 @@ func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.Shared = w.isShared(ctx, points)
 	if newest == nil || newest.Name() != w.last.Name() { // it is damaged, or somebody has run "ozone backup run"
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == w.last.Name() })
 		if newest, err = nil, fmt.Errorf("%s/%s is %w", w.at, w.last.Name(), place.ErrDamaged); own >= 0 {
@@ -137,23 +135,6 @@ func (w *Writer) verifyMissing(ctx context.Context) error {
 		maps.Copy(w.cleared, suspects)
 	}
 	return err
-}
-
-// strayPoints is how many points a gateway may add after it has lost the lease.
-const strayPoints = 2
-
-// isShared reports whether another writer is adding restore points to the backup. Bases do not count,
-// because "ozone backup run" makes them.
-func (w *Writer) isShared(ctx context.Context, points []Point) bool {
-	limit := max(w.foreign, strayPoints)
-	for _, p := range points {
-		if !w.chains[p.chain] && !p.IsBase() && p.Time.After(w.watched) && p.Time.Before(w.checked) &&
-			w.foreign <= limit && w.decrypts(ctx, p) {
-			w.foreign++
-		}
-	}
-	w.watched = w.checked
-	return w.foreign > limit
 }
 
 // decrypts reports whether a point's file can be read and decrypted. Its name proves nothing, because

@@ -37,9 +37,10 @@ const (
 
 // Store is the store that is backed up.
 type Store struct {
-	Client         *client.Client
-	OMs            []ombackup.Source // each om by itself
-	EncryptionKeys []byte            // the text of the gateways' key file; nil if there is none
+	Client          *client.Client
+	OMs             []ombackup.Source // each om by itself
+	EncryptionKeys  []byte            // the text of the gateways' key file; nil if there is none
+	KeyFingerprints []string          // of those keys, as gateways announce them
 }
 
 // Sources returns the oms for a Store.
@@ -86,12 +87,10 @@ type Writer struct {
 	excess     int64           // bytes by which the changes in the chain exceed half of its base
 	verified   time.Time       // when the last check has succeeded
 	checked    time.Time       // when it began, with whatever result
-	watched    time.Time       // up to when Check has looked for the points of others
-	foreign    int             // how many it has found
-	chains     map[chain]bool  // that this Writer has begun
 	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
 	supersedes map[uint64]uint64 // see backuppb.Point
+	rivals     rivals
 
 	sent, needed atomic.Uint64
 }
@@ -108,7 +107,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 // NewWriter returns a Writer that reuses the packs that the backup already has.
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
-	w.catalog, w.chains, w.watched = NewCatalog(nil), map[chain]bool{}, time.Now()
+	w.catalog = NewCatalog(nil)
 	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
@@ -124,6 +123,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	if err != nil {
 		return nil, err
 	}
+	w.rivals = rivals{known: chainEnds(points), junk: map[Point]bool{}}
 	if newest != nil {
 		w.continueFrom(newest, cfg)
 	}
@@ -343,7 +343,7 @@ func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header)
 	}
 	w.chainFiles = append(w.chainFiles, &backuppb.Pack{Name: point.Name(), Size: uint64(proto.Size(file))})
 	w.chainFiles = append(w.chainFiles, file.GetMetadata()...)
-	w.damaged, w.chains[point.chain] = false, true
+	w.damaged = false
 	w.locked.Store(w.locks)
 }
 
@@ -361,6 +361,10 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 	if err := w.at.CheckSame(ctx); err != nil { // looks for the point before
 		return err
 	}
+	if err := w.checkNumberFree(ctx, point); err != nil {
+		return err
+	}
+	w.rivals.known[point.chain] = point
 	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
 	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
 		return err
@@ -396,6 +400,7 @@ func (w *Writer) next(h ombackup.Header) Point {
 	if h.Index >= w.index {
 		p.serial = w.last.serial + h.Index - w.index
 	}
+	p.serial = max(p.serial, w.rivals.newest.serial+1)
 	if h.After == 0 {
 		start, parent := stampOf(h.Time), w.last.chain.start
 		if start <= parent { // the random part keeps two chains with the same parent apart

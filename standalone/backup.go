@@ -6,26 +6,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 // startBackup starts the service that backs up the whole store, and that serves the backup during a
 // restore. It takes the gateway's settings.
-func (c *Cluster) startBackup(settings *conf.Config, adminKey []byte) error {
+func (c *Cluster) startBackup(settings *conf.Config, gateway s3g.Config) (*backup.Service, error) {
 	cfg := backup.FromConf(settings)
 	keys, err := backup.EncryptionKeys(settings)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !settings.IsSet("mini.backup.address") {
 		cfg.Address = net.JoinHostPort(c.opts.Host, "0")
 	}
-	cfg.AdminKey, cfg.OMAddresses = adminKey, []string{c.OMAddress()}
+	cfg.AdminKey, cfg.OMAddresses = gateway.AdminKey, []string{c.OMAddress()}
 	store := backup.Store{Client: c.client, OMs: backup.Sources([]client.Submitter{c.om}), EncryptionKeys: keys}
+	store.KeyFingerprints = gateway.ClusterKeys.Fingerprints()
 	s, err := backup.Start(cfg, store, c.log("backup"))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c.nodes.backup.Store(new(client.Blocks(s)))
 	c.parts = append(c.parts, s.Shutdown)
-	return nil
+	return s, nil
 }

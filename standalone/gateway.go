@@ -51,7 +51,8 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 	if !c.several() {
 		c.noteSSEKey()
 	}
-	if err := c.startBackup(settings, cfg.AdminKey); err != nil {
+	backups, err := c.startBackup(settings, cfg)
+	if err != nil {
 		return err
 	}
 	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
@@ -59,7 +60,7 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
 	}
 	if c.s3g, err = s3g.Open(cfg, c.client, c.log("s3g")); err == nil {
-		c.parts = append(c.parts, c.s3g.Close)
+		c.parts = append(c.parts, func() error { return backups.WhileDraining(c.s3g.Close) })
 	}
 	return err
 }

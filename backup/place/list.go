@@ -90,13 +90,9 @@ func (p *Place) checkPrefix(ctx context.Context) error {
 	return nil
 }
 
-// Inventory returns at least the files below some folders, with one listing of a bucket. If a key file is missing, it
-// calls MendKey with witness.
-func (p *Place) Inventory(ctx context.Context, witness string, folders ...string) (_ Files, err error) {
-	prefixes, files := []string{""}, Files{}
-	if p.OnDisk() { // a disk may have other folders that cannot be read
-		prefixes = append([]string{keyFile}, folders...)
-	}
+// WithPrefix returns the files whose names begin with one of the prefixes. It does not look for hidden files.
+func (p *Place) WithPrefix(ctx context.Context, prefixes ...string) (Files, error) {
+	files := Files{}
 	for _, prefix := range prefixes {
 		versions, err := p.stored(ctx, prefix)
 		if err != nil {
@@ -105,6 +101,20 @@ func (p *Place) Inventory(ctx context.Context, witness string, folders ...string
 		for _, v := range versions {
 			files[v.name] = append(files[v.name], plainSize(v.size))
 		}
+	}
+	return files, nil
+}
+
+// Inventory returns at least the files below some folders, with one listing of a bucket. If a key file is missing, it
+// calls MendKey with witness.
+func (p *Place) Inventory(ctx context.Context, witness string, folders ...string) (Files, error) {
+	prefixes := []string{""}
+	if p.OnDisk() { // a disk may have other folders that cannot be read
+		prefixes = append([]string{keyFile}, folders...)
+	}
+	files, err := p.WithPrefix(ctx, prefixes...)
+	if err != nil {
+		return nil, err
 	}
 	if files[keyFile] == nil || files[keyCopy] == nil {
 		_, err = p.MendKey(ctx, witness)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -25,7 +24,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
@@ -126,24 +124,13 @@ func compareKeys(ctx context.Context, store backup.Store, optional bool) error {
 	if err != nil {
 		return err
 	}
-	state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
-	if err != nil {
-		return err
-	} else if len(state.Gateways) == 0 && !optional {
+	store.KeyFingerprints = ring.Fingerprints()
+	gateways, err := store.CompareKeys(ctx)
+	if err == nil && gateways == 0 && !optional {
 		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown which keys of server-side encryption "+
 			"the store uses: start a gateway, or add --without-keys")
 	}
-	known := ring.Fingerprints()
-	for _, gateway := range state.Gateways {
-		for _, key := range gateway.EncryptionKeys {
-			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(known, key) {
-				return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption that are known here lack "+
-					"the key %q, which the store uses: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file the same values "+
-					"as at the gateway %s", id, gateway.Name)
-			}
-		}
-	}
-	return nil
+	return err
 }
 
 func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {

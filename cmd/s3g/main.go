@@ -59,6 +59,7 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	g := &gateway{parts: daemon.Closers{om.Close, nodes.Close, store.Close}}
 	settings, source := backup.FromConf(c), backup.Store{Client: store, OMs: backup.Sources(om.OMs())}
 	settings.AdminKey, settings.OMAddresses = cfg.AdminKey, oms
+	source.KeyFingerprints = cfg.ClusterKeys.Fingerprints()
 	if source.EncryptionKeys, err = backup.EncryptionKeys(c); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
@@ -71,6 +72,6 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	if g.Server, err = s3g.Open(cfg, store, log); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
-	g.parts = append(g.parts, g.Server.Close)
+	g.parts = append(g.parts, func() error { return b.WhileDraining(g.Server.Close) })
 	return g, nil
 }

@@ -205,7 +205,7 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 			c.store(key, 200<<10)
 		}
 		c.awaitBackup(2 * time.Minute)
-		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 5 {
+		if requests := v.takeRequests(); requests[http.MethodPut] != 4 || requests[http.MethodGet] != 6 {
 			t.Errorf("a round with three packs has made these requests: %v", requests)
 		}
 	})
@@ -307,9 +307,19 @@ func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
 		clone.startSite()
 		for range 5 {
 			clone.store("a", 100)
-			clone.awaitBackup(3 * time.Minute)
+			time.Sleep(time.Minute)
 		}
-		c.awaitProblem(20*time.Minute, "a clone of this store")
+		c.awaitProblem(time.Minute, "a clone of this store")
+		_, before := v.points()
+		time.Sleep(20 * time.Minute)
+		// Each overtakes twice before it knows of the other, then every ten minutes, and renews its base twice.
+		if _, after := v.points(); len(after) > len(before)+2*(2+3+2) {
+			t.Errorf("two idle clones have added %d points", len(after)-len(before))
+		}
+		clone.store("b", 100)
+		clone.stop("s3g1")
+		c.awaitBackup(35 * time.Minute)
+		c.wantContents(v.tryPoint(v.points()), objects{})
 	})
 }
 

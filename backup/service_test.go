@@ -1,0 +1,107 @@
+package backup
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// service returns a Service that uses the current Writer, and does not run yet.
+func (f *fixture) service() *Service {
+	s := &Service{cfg: Config{Interval: time.Minute}, store: f.store, finishing: f.t.Context(),
+		wake: make(chan struct{}, 1)}
+	s.writer.Store(f.w)
+	return s
+}
+
+// step adds a block to the store, and backs the store up as a gateway does.
+func (f *fixture) step(block uint64) error {
+	f.index++
+	f.blocks[block] = f.index
+	return f.service().step(f.t.Context(), f.t.Context())
+}
+
+// snapshot returns a function that puts the store and the memory of its Writer back to their present state.
+func (f *fixture) snapshot() (revert func()) {
+	w, index, blocks := f.w, f.index, maps.Clone(f.blocks)
+	last, header, known := w.last, w.header, maps.Clone(w.rivals.known)
+	packs, chainFiles := slices.Clone(w.catalog.packs), slices.Clone(w.chainFiles)
+	return func() {
+		f.w, f.index, f.blocks = w, index, blocks
+		w.last, w.header, w.index, w.rivals.known = last, header, index, known
+		w.catalog, w.chainFiles = NewCatalog(packs), chainFiles
+	}
+}
+
+func TestRestoreReturnsTheStoreThatRuns(t *testing.T) {
+	for name, diverge := range map[string]func(*fixture){"clone": (*fixture).restart, "memory": func(*fixture) {}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			must(t, f.step(1))
+			revert := f.snapshot()
+			diverge(f)
+			for block := range uint64(3) {
+				must(t, f.step(2+block))
+			}
+			revert()
+			if err := f.step(5); err == nil || !strings.Contains(err.Error(), "a clone of this store") {
+				t.Errorf("the warning is %v", err)
+			}
+			f.wantBlocks(1, 5)
+			numbers := map[Point]bool{}
+			for _, p := range f.points() {
+				numbers[Point{chain: p.chain, number: p.number}] = true
+			}
+			if len(numbers) != len(f.points()) {
+				t.Errorf("a chain has two histories: %v", f.points())
+			}
+		})
+	}
+}
+
+func TestBackupRunIsNoClone(t *testing.T) {
+	f := newFixture(t)
+	must(t, f.step(1))
+	s := f.service()
+	for range 2 * strayPoints {
+		f.restart()
+		must(t, f.round())
+		must(t, s.step(t.Context(), t.Context()))
+	}
+}
+
+func TestBackupWithoutTheKeyOfAnotherGatewayIsIncomplete(t *testing.T) {
+	f := newFixture(t)
+	f.store.KeyFingerprints = []string{"k1:1"}
+	f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"k1:1"}}}
+	must(t, f.step(1))
+	f.gateways = append(f.gateways, &ompb.AnnounceGateway{EncryptionKeys: []string{"k2:2", "k1:1"}})
+	if err := f.step(2); err == nil || !strings.Contains(err.Error(), `"k2"`) {
+		t.Errorf("the error is %v", err)
+	}
+	f.wantBlocks(1, 2)
+}
+
+func TestSlowClientsDoNotDelayTheBackupAtAStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		must(t, f.step(1))
+		s := f.service()
+		defer ticks.Go(t.Context(), func(ctx context.Context) { _ = s.backUp(ctx) })()
+		synctest.Wait()
+		f.index++
+		f.blocks[2] = f.index
+		must(t, s.WhileDraining(func() error {
+			time.Sleep(5 * time.Second)
+			f.wantBlocks(1, 2)
+			return nil
+		}))
+	})
+}
