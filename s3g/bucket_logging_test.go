@@ -65,7 +65,8 @@ func TestBucketLogging(t *testing.T) {
 	line := regexp.MustCompile(`(?m)^` + identity.CanonicalID("anonymous") + ` source \[[^]]+ \+0000\] 127\.0\.0\.1 - [0-9A-F]{16} (REST\.(?:PUT|GET)\.OBJECT) a%20b ` +
 		`"(?:PUT|GET) /source/a%20b(?:\?X-Amz-Security-Token=-)? HTTP/1\.1" 200 - (?:-|5) 5 .* "-" "[^"]*" - [0-9A-F]{16} - - - 127\.0\.0\.1:\d+ - - - -$`)
 	found := line.FindAllStringSubmatch(log, -1)
-	if len(found) != 2 || found[0][1] != "REST.PUT.OBJECT" || found[1][1] != "REST.GET.OBJECT" || !strings.Contains(log, `"test %22agent%22"`) {
+	// As on AWS, the log objects of one second have random names, so the PUT and the GET come in any order.
+	if len(found) != 2 || found[0][1] == found[1][1] || !strings.Contains(log, `"test %22agent%22"`) {
 		t.Errorf("%s", log)
 	}
 

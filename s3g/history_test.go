@@ -121,7 +121,7 @@ func TestWithoutUndoWindow(t *testing.T) {
 	w.ok("root", "PUT /bucket/kept", "kept")
 	w.snapshot("s")
 	w.ok("root", "PUT /bucket/lost", "lost")
-	before := time.Now().UTC().Format(time.RFC3339)
+	before := time.Now().UTC().Format(time.RFC3339Nano)
 	w.ok("root", "DELETE /bucket/kept", "")
 	w.ok("root", "DELETE /bucket/lost", "")
 	for _, op := range []string{"GET /bucket/.snapshot/" + before + "/lost", "GET /bucket?prefix=.snapshot/" + before + "/"} {
