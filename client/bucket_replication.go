@@ -80,7 +80,7 @@ type Unsent struct {
 	Position         []byte
 	Key, VersionID   string
 	Written, Removed bool
-	Scanned          bool
+	Scanned, Resync  bool
 	Time, Date       time.Time
 	Error            string
 	Bytes            uint64 // that were sent, for FinishUnsent
@@ -143,7 +143,7 @@ func (c *Client) ListUnsent(ctx context.Context, t *Target, failed bool, after [
 		ompb.New(&ompb.ListUnsent{BucketId: t.SourceID, Target: t.ID, Failed: failed, After: after}))
 	rows := mapSlice(resp.GetUnsent().GetRows(), func(r *ompb.Unsent) Unsent {
 		return Unsent{Position: r.Position, Key: r.Key, VersionID: r.VersionId, Written: r.Written, Removed: r.Removed,
-			Scanned: r.Scanned, Time: fromNS(r.TimeNs), Date: fromNS(r.DateNs), Error: r.Error}
+			Scanned: r.Scanned, Resync: r.Resync, Time: fromNS(r.TimeNs), Date: fromNS(r.DateNs), Error: r.Error}
 	})
 	return targetFrom(resp.GetUnsent().GetTarget()), rows, err
 }

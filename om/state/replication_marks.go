@@ -145,7 +145,7 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 			}
 			return
 		}
-		v, row := w.take(), &ompb.Unsent{Scanned: true}
+		v, row := w.take(), &ompb.Unsent{Scanned: true, Resync: t.Resyncing}
 		newest := v.Key != at.Key
 		if !newest {
 			row.DateNs = dateBefore(v, at.DateNs)

@@ -583,6 +583,7 @@ type Unsent struct {
 	DateNs        int64                  `protobuf:"varint,7,opt,name=date_ns,json=dateNs,proto3" json:"date_ns,omitempty"` // replaces the date of the version, so that the target sorts it in the same place; 0: no
 	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                  // set: the row is among the failed ones
 	Scanned       bool                   `protobuf:"varint,9,opt,name=scanned,proto3" json:"scanned,omitempty"`             // a scan has added the row, so what the target has may be newer
+	Resync        bool                   `protobuf:"varint,10,opt,name=resync,proto3" json:"resync,omitempty"`              // that scan was a resync, so the copy at the target is downloaded and checked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -676,6 +677,13 @@ func (x *Unsent) GetError() string {
 func (x *Unsent) GetScanned() bool {
 	if x != nil {
 		return x.Scanned
+	}
+	return false
+}
+
+func (x *Unsent) GetResync() bool {
+	if x != nil {
+		return x.Resync
 	}
 	return false
 }
@@ -991,7 +999,7 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\border_ns\x18\x02 \x01(\x03R\aorderNs\x12\x16\n" +
 	"\x06serial\x18\x03 \x01(\x04R\x06serial\x12\x17\n" +
-	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\xeb\x01\n" +
+	"\adate_ns\x18\x04 \x01(\x03R\x06dateNs\"\x83\x02\n" +
 	"\x06Unsent\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1d\n" +
@@ -1002,7 +1010,9 @@ const file_ompb_bucket_replication_proto_rawDesc = "" +
 	"\atime_ns\x18\x06 \x01(\x03R\x06timeNs\x12\x17\n" +
 	"\adate_ns\x18\a \x01(\x03R\x06dateNs\x12\x14\n" +
 	"\x05error\x18\b \x01(\tR\x05error\x12\x18\n" +
-	"\ascanned\x18\t \x01(\bR\ascanned\"\x85\x01\n" +
+	"\ascanned\x18\t \x01(\bR\ascanned\x12\x16\n" +
+	"\x06resync\x18\n" +
+	" \x01(\bR\x06resync\"\x85\x01\n" +
 	"\n" +
 	"ListUnsent\x12\x1b\n" +
 	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12\x16\n" +

@@ -182,7 +182,7 @@ func merge(rows []client.Unsent) client.Unsent {
 	all := rows[0]
 	for _, row := range rows[1:] {
 		all.Written, all.Removed = all.Written || row.Written, all.Removed || row.Removed
-		all.Scanned = all.Scanned && row.Scanned
+		all.Scanned, all.Resync = all.Scanned && row.Scanned, all.Resync || row.Resync
 		if !row.Date.IsZero() {
 			all.Date = row.Date
 		}

@@ -95,7 +95,7 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		case err != nil:
 			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
 		case v.isCopy(remote):
-			if err := v.sendAttributes(ctx, remote); err != nil || !v.scanned {
+			if err := v.sendAttributes(ctx, remote); err != nil || !change.Resync {
 				return 0, err
 			}
 			return v.repairCopy(ctx, remote)

@@ -44,7 +44,8 @@ type scene struct {
 }
 
 func newScene() *scene {
-	s := &scene{change: client.Unsent{Key: "key", Scanned: true}, content: "THEM", status: map[string]int{},
+	s := &scene{change: client.Unsent{Key: "key", Scanned: true, Resync: true}, content: "THEM",
+		status: map[string]int{},
 		header: http.Header{"Content-Length": {"4"}, "Etag": {`"theirs"`}, "Content-Type": {"text/plain"}},
 		target: &ompb.ReplicationTarget{Id: 1, BucketId: 1,
 			Address: &ompb.TargetAddress{Url: "http://target", Bucket: "bucket", Region: "r", AccessKey: "a", Secret: "s"},
@@ -255,12 +256,14 @@ func TestWhatCountsAsACopy(t *testing.T) {
 }
 
 // The copies of this target stay damaged, even after a write.
-func TestScanReadsEachCopy(t *testing.T) {
+func TestOnlyAResyncReadsEachCopy(t *testing.T) {
 	copied, versioned, lost := (*scene).copied, (*scene).versioned, targetAnswers("GET", 500)
 	knownSum := func(s *scene) { s.object.ETag = fmt.Sprintf("%x", md5.Sum([]byte("OURS"))) }
 	encrypted := targetHas(s3client.EncryptionHeader, "AES256")
 	checkScenes(t, []sceneCase{
 		{"lost content", "PUT failed", preparations{copied, lost}},
+		{"a changed rule", "done", preparations{copied, lost, func(s *scene) { s.change.Resync = false }}},
+		{"merged with new tags", "PUT failed", preparations{copied, lost, func(s *scene) { s.change.Scanned = false }}},
 		{"short content", "PUT failed", preparations{copied, func(s *scene) { s.content = "OU" }}},
 		{"wrong content", "PUT failed", preparations{knownSum, copied}},
 		{"a locked version", "PUT failed", preparations{copied, versioned, lost, targetAnswers("PUT", 403)}},
@@ -379,8 +382,8 @@ func TestDigestAndDateOfACopy(t *testing.T) {
 func TestMergedChangesLoseNothing(t *testing.T) {
 	for place := range 3 {
 		rows := slices.Repeat([]client.Unsent{{Scanned: true}}, 3)
-		rows[place] = client.Unsent{Written: true, Removed: true, Date: time.Unix(1, 0)}
-		if all := merge(rows); !all.Written || !all.Removed || all.Scanned || all.Date.IsZero() {
+		rows[place] = client.Unsent{Written: true, Removed: true, Resync: true, Date: time.Unix(1, 0)}
+		if all := merge(rows); !all.Written || !all.Removed || all.Scanned || !all.Resync || all.Date.IsZero() {
 			t.Errorf("change %d is lost in %+v", place, all)
 		}
 	}
