@@ -494,3 +494,29 @@ func TestStaticKMSWorksAfterARestore(t *testing.T) {
 	_, err = s3.PutObject(t.Context(), "docs", "key", strings.NewReader("x"), 1, minio.PutObjectOptions{ServerSideEncryption: kms})
 	check(t, err)
 }
+
+func TestRestoreNeedsTheKeysOfItsObjects(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const id = "needed-key"
+	key := func(letter string) string { return "ozone.s3g.sse.keys=" + id + ":" + strings.Repeat(letter, 43) + "=" }
+	right, namesake := key("A"), key("E")
+	store := startLocal(t, dir+"/old", "-D", right)
+	s3, err := minio.New(strings.TrimPrefix(store.endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	check(t, err)
+	check(t, s3.MakeBucket(t.Context(), "docs", minio.MakeBucketOptions{}))
+	_, err = s3.PutObject(t.Context(), "docs", "key", strings.NewReader("x"), 1,
+		minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
+	check(t, err)
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
+	admin.run("backup run --without-keys --new " + dir + "/usb")
+
+	restore := "backup restore " + dir + "/usb " + dir
+	admin.refuses(restore+"/none", id)
+	admin.refuses(restore+"/wrong -D "+namesake, id)
+	admin.run(restore + "/right -D " + right)
+	admin.run(restore+"/new --incomplete -D "+namesake, id)
+	store = startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+dir+"/usb", "-D", namesake)
+	newOperator(t, "--om", store.om).refuses("backup wait", id)
+}

@@ -59,6 +59,7 @@ func (e *edit) apply(tx *table.Txn) {
 	if !e.Attacked.IsZero() {
 		row.AttackedNs = e.Attacked.UnixNano()
 	}
+	e.findKeys(tx, row)
 	table.Restore.Put(tx, nil, row)
 }
 

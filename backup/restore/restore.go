@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -24,7 +25,9 @@ type Options struct {
 	Free []uint64
 	// Points are all points that the backup had when the point was chosen.
 	Points []backup.Point
-	// Incomplete accepts a point that lacks blocks.
+	// Keyrings have the encryption keys that are available to the new store.
+	Keyrings []Keyring
+	// Incomplete accepts a point that lacks blocks or encryption keys.
 	Incomplete bool
 	// Attacked is that of the place's options. The store will use it too.
 	Attacked time.Time
@@ -36,6 +39,7 @@ type Options struct {
 type Result struct {
 	Objects, Bytes uint64   // versions, and bytes of all blocks
 	Lacking        uint64   // blocks that the backup does not have
+	MissingKeys    []string // ids of encryption keys that objects need, and that no keyring has
 	Changed        []string // buckets whose redundancy does not fit on the disks, and has become the default
 	SingleCopies   bool     // some data have one copy, and will not get more by themselves
 	Load           float64  // the share of the free space that the data will take; 0 for a cluster
@@ -75,6 +79,10 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		case e.Lacking > 0 && !o.Incomplete:
 			return fmt.Errorf("this restore point lacks %d blocks: %s. "+
 				"Choose another restore point with --at, or restore the rest with --incomplete", e.Lacking, why)
+		case len(e.MissingKeys) > 0 && !o.Incomplete:
+			return fmt.Errorf("this restore point lacks encryption keys that its objects need: %s. Name all keys with "+
+				"OZONE_SSE_KEYS or ozone.s3g.sse.key.file, here and for the new store, "+
+				"or restore the rest with --incomplete", strings.Join(e.MissingKeys, ", "))
 		}
 		return nil
 	})

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -162,7 +164,32 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	if err == nil {
 		err = awaitCopies(ctx, s, c)
 	}
+	if err == nil {
+		err = checkKeys(ctx, c)
+	}
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
+}
+
+// checkKeys fails unless the running gateways have every encryption key that the restored objects need.
+func checkKeys(ctx context.Context, c *client.Client) error {
+	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil || len(state.GetRestore().GetNeededKeys()) == 0 {
+		return err
+	}
+	if state, err = c.BackupState(ctx, &ompb.GetBackupState{WantGateways: true}); err != nil {
+		return err
+	} else if len(state.Gateways) == 0 {
+		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown whether the encrypted objects can be "+
+			"read: start a gateway, and repeat this command")
+	}
+	for _, gateway := range state.Gateways {
+		if ids := restore.KeysMissingAt(gateway, state.Restore); len(ids) > 0 {
+			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s lacks "+
+				"encryption keys that objects of the restore point need: %s. Add them to OZONE_SSE_KEYS or to "+
+				"the key file, and restart the gateway", gateway.Name, strings.Join(ids, ", "))
+		}
+	}
+	return nil
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {

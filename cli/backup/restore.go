@@ -23,9 +23,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/cli/sh"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -217,8 +219,20 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 	}
 	bar := cli.NewProgress(r.Err, -1, "metadata")
 	defer bar.Close()
-	r.Progress = bar.Add
+	r.Progress, r.Keyrings = bar.Add, keyrings(point, settings)
 	return restore.Restore(ctx, at, point, r.Options)
+}
+
+// keyrings returns the encryption keys in a restore point and in the settings. Keys that cannot be read are left out,
+// because the restore names those that it misses. The configured file often does not exist before the restore.
+func keyrings(point *backup.Loaded, settings *conf.Config) (rings []restore.Keyring) {
+	configured, _ := backup.EncryptionKeys(settings)
+	for _, text := range [][]byte{point.Files[0].EncryptionKeys, configured} {
+		if ring, err := sse.ParseKeyring(text); err == nil {
+			rings = append(rings, ring)
+		}
+	}
+	return rings
 }
 
 func secretKeyFile(key []byte) []byte {
@@ -270,6 +284,10 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 	if result.Lacking > 0 {
 		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
 			english.Plural(int(result.Lacking), "block is", "blocks are"))
+	}
+	if len(result.MissingKeys) > 0 {
+		fmt.Fprintf(&b, "Some objects cannot be read without these encryption keys: %s.\n",
+			strings.Join(result.MissingKeys, ", "))
 	}
 	if len(result.Changed) > 0 && len(r.folders) == 1 {
 		b.WriteString("With one folder, all objects have a single copy.\n")

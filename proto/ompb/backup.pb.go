@@ -30,10 +30,13 @@ type RestoreInfo struct {
 	TimeNs int64                  `protobuf:"varint,2,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"` // of the point
 	Bytes  uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // of all its blocks
 	// Until ResumeAfterRestore, the store sends no events, applies no lifecycle rules, and gives out no job leases.
-	Paused        bool     `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	AttackedNs    int64    `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
-	Recovery      uint64   `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
-	LastPoints    []string `protobuf:"bytes,7,rep,name=last_points,json=lastPoints,proto3" json:"last_points,omitempty"`  // the file of the last point of each lineage, when the store was restored
+	Paused     bool     `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	AttackedNs int64    `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
+	Recovery   uint64   `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
+	LastPoints []string `protobuf:"bytes,7,rep,name=last_points,json=lastPoints,proto3" json:"last_points,omitempty"`  // the file of the last point of each lineage, when the store was restored
+	// The encryption keys that the objects need, as in AnnounceGateway. A key that the restore did not have is "id:".
+	NeededKeys    []string `protobuf:"bytes,8,rep,name=needed_keys,json=neededKeys,proto3" json:"needed_keys,omitempty"`
+	WrongKeys     []string `protobuf:"bytes,9,rep,name=wrong_keys,json=wrongKeys,proto3" json:"wrong_keys,omitempty"` // keys that have the id which an object names, but do not decrypt the object
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -113,6 +116,20 @@ func (x *RestoreInfo) GetRecovery() uint64 {
 func (x *RestoreInfo) GetLastPoints() []string {
 	if x != nil {
 		return x.LastPoints
+	}
+	return nil
+}
+
+func (x *RestoreInfo) GetNeededKeys() []string {
+	if x != nil {
+		return x.NeededKeys
+	}
+	return nil
+}
+
+func (x *RestoreInfo) GetWrongKeys() []string {
+	if x != nil {
+		return x.WrongKeys
 	}
 	return nil
 }
@@ -613,7 +630,7 @@ var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/backup.proto\x12\bozone.om\x1a\x11ompb/safety.proto\"\xc8\x01\n" +
+	"\x11ompb/backup.proto\x12\bozone.om\x1a\x11ompb/safety.proto\"\x88\x02\n" +
 	"\vRestoreInfo\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x14\n" +
@@ -623,7 +640,11 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"attackedNs\x12\x1a\n" +
 	"\brecovery\x18\x06 \x01(\x04R\brecovery\x12\x1f\n" +
 	"\vlast_points\x18\a \x03(\tR\n" +
-	"lastPoints\"\xf2\x01\n" +
+	"lastPoints\x12\x1f\n" +
+	"\vneeded_keys\x18\b \x03(\tR\n" +
+	"neededKeys\x12\x1d\n" +
+	"\n" +
+	"wrong_keys\x18\t \x03(\tR\twrongKeys\"\xf2\x01\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +

@@ -198,6 +198,21 @@ func (k *Keyring) UnwrapKMS(id, encryptionContext string, wrapped []byte) (DataK
 	return key, err == nil
 }
 
+// Try reports whether the keyring unwraps a data key, and returns the fingerprint of the key that it has tried, if any.
+func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) (fingerprint string, ok bool) {
+	master, name := k.kmsKey(id)
+	if master == nil {
+		return "", false
+	}
+	if kind == KindKMS {
+		_, ok = k.UnwrapKMS(id, encryptionContext, wrapped)
+	} else {
+		_, err := k.Unwrap(id, wrapped)
+		ok = err == nil
+	}
+	return name + ":" + keyChecksum(name, master), ok
+}
+
 func (k *Keyring) miss(id string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
