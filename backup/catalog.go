@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -42,7 +43,7 @@ func (p piece) sumsLength() uint64 {
 func (p piece) stored() uint64 { return p.sumsLength() + p.length() }
 
 // appendPiece adds a piece at the end of a pack. The pieces must come in order.
-func appendPiece(pack *backuppb.Pack, p piece, count int) {
+func appendPiece(pack *backuppb.Pack, p wanted, count int) {
 	if n := len(pack.Runs); n == 0 || pack.Runs[n-1].Container != p.container || count%runPieces == 0 {
 		pack.Runs = append(pack.Runs,
 			&backuppb.Run{Container: p.container, First: p.local, Last: p.local, Offset: pack.Size})
@@ -51,6 +52,7 @@ func appendPiece(pack *backuppb.Pack, p piece, count int) {
 	for _, v := range [...]uint64{p.local - r.Last, p.blockLength, p.number} {
 		r.Pieces = binary.AppendUvarint(r.Pieces, v)
 	}
+	r.Crcs = append(r.Crcs, p.crc)
 	r.Last, r.Size, pack.Size = p.local, r.Size+p.stored(), pack.Size+p.stored()
 }
 
@@ -66,9 +68,10 @@ type located struct {
 	run    int // among those of the container
 	pack   *backuppb.Pack
 	offset uint64
+	crc    *uint32 // of the block; nil if the run has no checksums
 }
 
-// Catalog finds the pieces of blocks in packs. It needs about six bytes of memory per piece.
+// Catalog finds the pieces of blocks in packs. It needs about ten bytes of memory per piece.
 type Catalog struct {
 	packs []*backuppb.Pack
 	runs  map[uint64][]run // by container, in the order of their first blocks
@@ -106,7 +109,8 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 			if r.First > last {
 				return
 			}
-			at := located{piece{container: container, local: r.First}, i, r.pack, r.Offset}
+			at := located{piece{container: container, local: r.First}, i, r.pack, r.Offset, nil}
+			crcs := r.Crcs
 			for rest := r.Pieces; len(rest) > 0 && r.Last >= first; at.offset += at.stored() {
 				var v [3]uint64
 				for j := range v {
@@ -114,7 +118,25 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 					v[j], rest = value, rest[n:]
 				}
 				at.local, at.blockLength, at.number = at.local+v[0], v[1], v[2]
+				if len(crcs) > 0 {
+					at.crc, crcs = &crcs[0], crcs[1:]
+				}
 				if at.local >= first && at.local <= last && !yield(at) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// listed yields the pieces that have the id of a block in om's list, each with that block.
+func (c *Catalog) listed(pages []ombackup.BlockPage) iter.Seq2[located, ombackup.Block] {
+	compare := func(b ombackup.Block, local uint64) int { return cmp.Compare(b.Local, local) }
+	return func(yield func(located, ombackup.Block) bool) {
+		for _, page := range pages {
+			blocks := page.Blocks()
+			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
+				if i, found := slices.BinarySearchFunc(blocks, at.local, compare); found && !yield(at, blocks[i]) {
 					return
 				}
 			}

@@ -36,7 +36,7 @@ func addLacking(c *Catalog, pages []ombackup.BlockPage, note func(piece, *backup
 		pack := &backuppb.Pack{}
 		for i, p := range plan {
 			note(p.piece, pack)
-			appendPiece(pack, p.piece, i)
+			appendPiece(pack, p, i)
 		}
 		packs = append(packs, pack)
 	}

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -85,6 +86,14 @@ func (b *memoryBucket) serveBucket(w io.Writer, query url.Values) {
 	switch {
 	case query.Has("object-lock"):
 		fmt.Fprint(w, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+	case query.Has("list-type") && query.Get("prefix") == pointsFolder:
+		fmt.Fprint(w, "<ListBucketResult>")
+		for name := range b.files {
+			if strings.HasPrefix(name, pointsFolder) {
+				fmt.Fprintf(w, "<CommonPrefixes><Prefix>%s/</Prefix></CommonPrefixes>", path.Dir(name))
+			}
+		}
+		fmt.Fprint(w, "</ListBucketResult>")
 	case query.Has("versions"):
 		fmt.Fprint(w, "<ListVersionsResult>")
 		for _, name := range slices.Sorted(maps.Keys(b.files)) {
@@ -140,6 +149,8 @@ type fixture struct {
 	freed              bool              // all blocks were deleted after om has listed them
 	restoring, lacking bool
 	gateways           []*ompb.AnnounceGateway
+	recovery           uint64
+	abandoned          uint64 // a block that has other content than restoreBlock expects
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -164,13 +175,20 @@ func (f *fixture) restart() {
 
 func contentOf(block uint64) []byte { return bytes.Repeat([]byte{byte(block)}, madeUpBlock) }
 
+func (f *fixture) content(block uint64) []byte {
+	if block == f.abandoned {
+		return contentOf(^block)
+	}
+	return contentOf(block)
+}
+
 func (f *fixture) Node(*commonpb.Node) client.Blocks { return f }
 
 func (f *fixture) Read(_ context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	if req.Block.Local == f.lost {
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the block is lost")
 	}
-	data := append(buf[:0], contentOf(req.Block.Local)...)
+	data := append(buf[:0], f.content(req.Block.Local)...)
 	return &dnpb.ReadResponse{BlockLength: madeUpBlock, Unit: unit, Checksums: crc32c.Units(nil, data, unit)}, data, nil
 }
 
@@ -178,7 +196,7 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 	switch resp = new(ompb.Response); {
 	case req.GetGetBackupState() != nil:
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
-			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways}}
+			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery}}
 	case req.GetGetGroup() != nil:
 		resp.Result = &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "c", Applied: f.index}}
 	case req.GetListContainerBlocks() != nil:
@@ -188,6 +206,8 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 	case req.GetListMissingObjects() != nil:
 		resp.Result = &ompb.Response_MissingObjects{MissingObjects: &ompb.MissingObjects{
 			Objects: []*ompb.MissingObject{{Block: &commonpb.BlockID{Container: 1, Local: f.lost}}}}}
+	case f.index > 0 && req.GetGetBackup().GetHave() == f.index: // nothing has changed
+		resp.Result = &ompb.Response_Backup{Backup: &ompb.BackupPart{Index: f.index}}
 	case req.GetGetBackup() != nil:
 		var all bytes.Buffer
 		err = f.writeChanges(&all, req.GetGetBackup().Have)
@@ -197,11 +217,12 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 }
 
 func (f *fixture) writeChanges(to io.Writer, after uint64) error {
-	h := ombackup.Header{Cluster: "c", Index: f.index, Term: 1, After: after, Time: time.Now(), WithBlocks: true}
+	h := ombackup.Header{Cluster: "c", Index: f.index, Term: 1, After: after, Time: time.Now(), WithBlocks: true,
+		Recovery: f.recovery}
 	return ombackup.Write(to, h, func(w io.Writer) error {
 		listed := ombackup.WriteBlocks(w, func(yield func(uint64, *ompb.ContainerBlock) bool) {
 			for _, id := range slices.Sorted(maps.Keys(f.blocks)) {
-				if crc := crc32c.Units(nil, contentOf(id), unit)[0]; f.blocks[id] > after {
+				if crc := crc32c.Units(nil, f.content(id), unit)[0]; f.blocks[id] > after {
 					yield(1, &ompb.ContainerBlock{Local: id, Length: madeUpBlock, Crc32C: crc})
 				}
 			}

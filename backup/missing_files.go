@@ -4,6 +4,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,13 +18,14 @@ import (
 const listedPerRound = 5000
 
 // confirmFiles fails if the repository lacks the newest point or a file that the point needs. The next round then
-// replaces the files. The listing also shows rivals. A large repository is not listed after every round.
+// replaces the files. The listing also shows rivals and successors. A large repository is not listed after every
+// round, but a successor is noticed anyway.
 func (w *Writer) confirmFiles(ctx context.Context) error {
 	if err := w.at.CheckSame(ctx); err != nil {
 		return err
 	}
 	if w.sinceListing++; w.sinceListing*listedPerRound < w.listed && !w.stopped {
-		return nil
+		return w.noticeSuccessor(ctx)
 	}
 	listing := ctx
 	if w.stopped && max(w.listed, len(w.catalog.packs)) > listedPerRound { // the size must not make every stop fail
@@ -33,15 +35,21 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	}
 	files, err := w.at.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)
 	if listing.Err() != nil {
-		return ctx.Err()
+		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
 	} else if err != nil {
 		return err
 	}
 	w.listed, w.sinceListing = len(files), 0
+	points := pointsAmong(files)
+	if len(points) > 0 && !sameLineage(points[len(points)-1], w.last) {
+		if err := w.noticeSuccessor(ctx); err != nil {
+			return err
+		}
+	}
 	if err := w.dropUnlisted(ctx, files); err != nil {
 		return err
 	}
-	return w.noticeRivals(ctx, pointsAmong(files))
+	return w.noticeRivals(ctx, points)
 }
 
 // dropUnlisted stops using the files that a listing lacks, and returns place.ErrDamaged if there are any.

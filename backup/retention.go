@@ -28,14 +28,8 @@ const tinyPacks = 16
 // After a failed round, packs with live pieces are kept, because they may hold a block that the store has lost.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	live, tiny, tinyPack := map[*backuppb.Pack]uint64{}, 0, w.packSize/24
-	for _, page := range pages {
-		blocks := page.Blocks()
-		for at := range w.catalog.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
-			compare := func(b ombackup.Block, local uint64) int { return cmp.Compare(b.Local, local) }
-			if _, needed := slices.BinarySearchFunc(blocks, at.local, compare); needed {
-				live[at.pack] += at.stored()
-			}
-		}
+	for at := range w.catalog.listed(pages) {
+		live[at.pack] += at.stored()
 	}
 	for p := range live {
 		if p.Size < tinyPack {

@@ -1,6 +1,6 @@
 // A restore chooses the point with the highest serial number. A clone of the store can add such points too, and a
 // virtual machine that returns to a memory snapshot finds those of its abandoned future. So a Writer looks for the
-// points of such rivals, and overtakes them. It keeps its own catalog, because a rival may use the same block ids.
+// points of such rivals, and overtakes them. A rival may have used the same block ids for other content.
 
 package backup
 
@@ -101,4 +101,19 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	}
 	w.header = ombackup.Header{}
 	return errOvertaken
+}
+
+// dropRivalPacks stops using the packs that have other content under the id of a listed block, and reports whether
+// there were any. A new Writer inherits such packs if a rival has written the newest point.
+func (w *Writer) dropRivalPacks(pages []ombackup.BlockPage) bool {
+	packs := map[string]error{}
+	for at, block := range w.catalog.listed(pages) {
+		if at.blockLength != block.Length || (at.crc != nil && *at.crc != block.CRC) {
+			packs[at.pack.Name] = errOvertaken
+		}
+	}
+	if len(packs) > 0 {
+		w.doWithout(packs)
+	}
+	return len(packs) > 0
 }

@@ -221,12 +221,13 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	for i, p := range plan {
 		if places[i] != nil {
 			copy(data[pack.Size:], places[i]) // closes the gaps
-			appendPiece(pack, p.piece, count)
+			appendPiece(pack, p, count)
 			count++
 		}
 	}
 	for _, r := range pack.Runs {
-		r.Pieces = slices.Clone(r.Pieces) // the catalog would keep the spare capacity, a third more
+		// The catalog would keep the spare capacity, a third more.
+		r.Pieces, r.Crcs = slices.Clone(r.Pieces), slices.Clone(r.Crcs)
 	}
 	return pack
 }

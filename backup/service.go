@@ -51,9 +51,10 @@ type Service struct {
 	node   atomic.Pointer[datanode] // nil unless a restore is served
 	writer atomic.Pointer[Writer]   // nil without the lease
 
-	// Only backUp uses these two.
-	checked error     // of the last check
-	failing time.Time // since when rounds have been failing
+	// Only backUp uses these three.
+	checked     error     // of the last check
+	failing     time.Time // since when rounds have been failing
+	missingKeys []string  // fingerprints of keys with which other gateways have encrypted, and which this one lacks
 
 	mu       sync.Mutex
 	complete time.Time // everything before it is in a point
@@ -239,14 +240,13 @@ func (s *Service) step(ctx, regular context.Context) error {
 
 // noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
 func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
-	if w.stopped { // a gateway with further keys continues the backup, and clones have been overtaken
-		s.note(func() { s.complete = began })
-		return nil
-	}
-	if _, err := s.store.CompareKeys(ctx); err != nil {
+	if err := s.checkKeys(ctx, w.stopped); err != nil {
 		return err
 	}
 	s.note(func() { s.complete = began })
+	if w.stopped { // clones have been overtaken
+		return nil
+	}
 	return cmp.Or(s.checked, w.rivals.cloneWarning())
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -104,4 +105,62 @@ func TestSlowClientsDoNotDelayTheBackupAtAStop(t *testing.T) {
 			return nil
 		}))
 	})
+}
+
+// After a return to a memory snapshot, om gives out the same ids again. A new Writer inherits the abandoned packs.
+func TestReusedBlockIDGetsItsNewContent(t *testing.T) {
+	for name, steps := range map[string][]uint64{"in the base": {9}, "after the base": {5, 9}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.abandoned = 9
+			must(t, f.round(1, 2, 3, 4, 9))
+			delete(f.blocks, 9)
+			f.abandoned = 0
+			f.restart()
+			for _, block := range steps {
+				must(t, f.step(block))
+			}
+			f.wantBlocks(1, 2, 3, 4, 9)
+		})
+	}
+}
+
+// stop makes the final round of a Service.
+func (f *fixture) stop(s *Service) error {
+	regular, cancel := context.WithCancel(f.t.Context())
+	cancel()
+	return s.step(f.t.Context(), regular)
+}
+
+func TestIdleOriginalNoticesItsSuccessor(t *testing.T) {
+	f := newFixture(t)
+	must(t, f.step(1))
+	running, stopping, revert := f.service(), f.service(), f.snapshot()
+	f.recovery = 1
+	f.restart()
+	must(t, f.round(2))
+	revert()
+	f.recovery = 0
+	wantError(t, running.step(t.Context(), t.Context()), errOtherWriter)
+	wantError(t, f.stop(stopping), errOtherWriter)
+	f.w.listed = 100 * listedPerRound
+	wantError(t, f.service().step(t.Context(), t.Context()), errOtherWriter)
+}
+
+func TestMissingKeyIsReportedAfterItsGatewayHasDied(t *testing.T) {
+	for keys, needed := range map[string]bool{"new:2 k1:1": true, "k1:1 retired:0": false} {
+		f := newFixture(t)
+		f.store.KeyFingerprints = []string{"k1:1"}
+		must(t, f.step(1))
+		s := f.service()
+		f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: strings.Fields(keys)}}
+		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
+		must(t, f.stop(s)) // the other gateway would continue the backup
+		f.gateways = nil
+		for _, err := range []error{s.step(t.Context(), t.Context()), f.stop(s)} {
+			if (err != nil) != needed {
+				t.Errorf("after a gateway with the keys %s: %v", keys, err)
+			}
+		}
+	}
 }

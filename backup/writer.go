@@ -284,6 +284,9 @@ func (w *Writer) withChanges(ctx context.Context,
 	if err != nil {
 		return err
 	}
+	if w.dropRivalPacks(blocks) && h.After != 0 {
+		return errOvertaken // only a base can do without a pack
+	}
 	return f(h, blocks, in)
 }
 

@@ -351,7 +351,8 @@ type Run struct {
 	Size      uint64                 `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
 	// Three uvarints for each piece: its block's id minus that of the piece before it (or `first`), the length of the
 	// block, and the number of the piece within the block.
-	Pieces        []byte `protobuf:"bytes,6,opt,name=pieces,proto3" json:"pieces,omitempty"`
+	Pieces        []byte   `protobuf:"bytes,6,opt,name=pieces,proto3" json:"pieces,omitempty"`
+	Crcs          []uint32 `protobuf:"fixed32,7,rep,packed,name=crcs,proto3" json:"crcs,omitempty"` // for each piece, the CRC32C of its block; release candidates wrote none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +429,13 @@ func (x *Run) GetPieces() []byte {
 	return nil
 }
 
+func (x *Run) GetCrcs() []uint32 {
+	if x != nil {
+		return x.Crcs
+	}
+	return nil
+}
+
 var File_backuppb_backup_proto protoreflect.FileDescriptor
 
 const file_backuppb_backup_proto_rawDesc = "" +
@@ -470,14 +478,15 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12%\n" +
 	"\x04runs\x18\x03 \x03(\v2\x11.ozone.backup.RunR\x04runs\x12&\n" +
 	"\x0flocked_until_ns\x18\x04 \x01(\x03R\rlockedUntilNs\x12\"\n" +
-	"\rdead_since_ns\x18\x05 \x01(\x03R\vdeadSinceNs\"\x91\x01\n" +
+	"\rdead_since_ns\x18\x05 \x01(\x03R\vdeadSinceNs\"\xa5\x01\n" +
 	"\x03Run\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x16\n" +
-	"\x06pieces\x18\x06 \x01(\fR\x06piecesB1Z/github.com/mini-ozone/mini-ozone/proto/backuppbb\x06proto3"
+	"\x06pieces\x18\x06 \x01(\fR\x06pieces\x12\x12\n" +
+	"\x04crcs\x18\a \x03(\aR\x04crcsB1Z/github.com/mini-ozone/mini-ozone/proto/backuppbb\x06proto3"
 
 var (
 	file_backuppb_backup_proto_rawDescOnce sync.Once
