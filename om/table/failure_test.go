@@ -243,7 +243,8 @@ func TestCompactionThatCannotCreateATable(t *testing.T) {
 		}
 		db := open(t, dir)
 		defer closed(t, db)
-		if rightOrFails(t, db, rows, true) || isSuspect(dir) {
+		_, marked := os.Stat(filepath.Join(dir, suspectName))
+		if rightOrFails(t, db, rows, true) || !errors.Is(marked, os.ErrNotExist) {
 			t.Error("the database has not recovered")
 		}
 	})
@@ -421,5 +422,39 @@ func TestMisplacedBlockIsAnError(t *testing.T) {
 	defer view.Discard()
 	if _, found := Extra.Get(view, []byte("key005")); found || !errors.Is(view.Err(), ErrCorrupt) {
 		t.Errorf("found: %v, error: %v", found, view.Err())
+	}
+}
+
+// TestForeignTableIsDamage: a table has valid checksums under any name, and in any database.
+func TestForeignTableIsDamage(t *testing.T) {
+	source, _ := layered(t)
+	dir := filepath.Join(testenv.FastTempDir(t), "copy")
+	for victim := range 2 {
+		replace := func() {
+			names := tableFiles(dir)
+			other := file(t, dir, filepath.Base(names[2]))
+			if err := errors.Join(os.Remove(names[victim]), os.WriteFile(names[victim], other, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		copyOf(t, source, dir)
+		db := open(t, dir)
+		replace()
+		if err := db.Verify(db.Files()...); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("Verify with a foreign table %d: %v", victim, err)
+		}
+		closed(t, db)
+
+		copyOf(t, source, dir)
+		db = open(t, dir)
+		if err := errors.Join(os.Remove(filepath.Join(dir, manifestName)), db.repairManifest()); err != nil {
+			t.Fatal(err)
+		}
+		closed(t, db) // a rewritten manifest must identify the tables too
+		replace()
+		if db, err := Open(dir, verifyingLater()); err == nil {
+			t.Errorf("Open accepts a foreign table %d", victim)
+			closed(t, db)
+		}
 	}
 }

@@ -26,10 +26,13 @@ func (db *DB) Files() (ids []uint64) {
 // Verify reads table files and verifies their checksums. It ignores those that a compaction has deleted. It returns
 // ErrCorrupt for a mismatch, and the database has then failed. So damage is also found in blocks that nobody reads.
 func (db *DB) Verify(ids ...uint64) error {
+	manifest, patched := any(db.b).(interface{ IsForeign(*badgertable.Table) bool })
 	for _, id := range ids {
-		content, err := verifyFile(db.dir, id)
-		if err == nil {
-			err = db.compareWithDisk(id, content)
+		t, err := verifyFile(db.dir, id)
+		if err == nil && patched && manifest.IsForeign(t) {
+			err = fmt.Errorf("%w: table %d was replaced by another table", ErrCorrupt, id)
+		} else if err == nil {
+			err = db.compareWithDisk(id, t.Data)
 		}
 		if err != nil && !slices.Contains(db.Files(), id) {
 			info, gone := os.Stat(badgertable.NewFilename(id, db.dir))
@@ -79,12 +82,6 @@ func (db *DB) Rewritten() uint64 { return db.rewritten.Load() }
 // read. The caller should Verify all Files soon.
 func (db *DB) Unverified() bool { return db.unverified }
 
-// isSuspect reports whether the database in dir has failed, and was not verified since.
-func isSuspect(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, suspectName))
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
 // verifyRows compares the rows with their Sum, and then removes the mark of a failure. Like the verification of the
 // tables, this is left for later in a large database, provided that the note of the manifest exists.
 func (db *DB) verifyRows() error {
@@ -114,7 +111,9 @@ func verifyTables(dir string, o Options) (unverified bool, err error) {
 			size += info.Size()
 		}
 	}
-	if o.VerifyLaterAbove > 0 && size > o.VerifyLaterAbove && Patched() && !isSuspect(dir) {
+	_, err = os.Stat(filepath.Join(dir, suspectName))
+	suspect := !errors.Is(err, fs.ErrNotExist) // the database has failed, and was not verified since
+	if o.VerifyLaterAbove > 0 && size > o.VerifyLaterAbove && Patched() && !suspect {
 		return true, nil
 	}
 	for id := range manifest.Tables {
@@ -138,8 +137,8 @@ func readManifest(dir string, o Options) (manifest badger.Manifest, err error) {
 }
 
 // verifyFile reads a table in one piece, which spares a hard disk the jumps of page faults. It has up to 64 MiB.
-func verifyFile(dir string, id uint64) (b []byte, err error) {
-	b, err = os.ReadFile(badgertable.NewFilename(id, dir))
+func verifyFile(dir string, id uint64) (t *badgertable.Table, err error) {
+	b, err := os.ReadFile(badgertable.NewFilename(id, dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	} else if err != nil {
@@ -150,12 +149,12 @@ func verifyFile(dir string, id uint64) (b []byte, err error) {
 			err = fmt.Errorf("%w: table %d makes no sense: %v", ErrCorrupt, id, p)
 		}
 	}()
-	t, err := badgertable.OpenInMemoryTable(b, id, &badgertable.Options{ChkMode: badgeropts.OnBlockRead})
+	t, err = badgertable.OpenInMemoryTable(b, id, &badgertable.Options{ChkMode: badgeropts.OnBlockRead})
 	if err == nil {
 		err = t.VerifyChecksum()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: table %d: %w", ErrCorrupt, id, err)
 	}
-	return b, nil
+	return t, nil
 }
