@@ -3,11 +3,13 @@ package raftnode
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 )
@@ -50,7 +52,31 @@ func prepareTail(dir string, meta types.MetaStore) error {
 	state.Segments = append(state.Segments, types.SegmentInfo{ID: state.NextSegmentID, BaseIndex: sealed.MaxIndex + 1,
 		MinIndex: sealed.MaxIndex + 1, SizeLimit: sealed.SizeLimit, Codec: sealed.Codec, CreateTime: sealed.SealTime})
 	state.NextSegmentID++
-	return meta.CommitState(state)
+	if err := meta.CommitState(state); err != nil {
+		return err
+	}
+	return prepareTail(dir, meta) // an older copy of the metadata can lack several rotations
+}
+
+// checkNoLaterSegment returns ErrDamaged if a segment is newer than the list of segments. raft-wal would delete it.
+//
+// Invariant: a segment is listed before its file is created, and the last listed segment has the highest id.
+func checkNoLaterSegment(dir string, meta types.MetaStore) error {
+	state, err := meta.Load(dir)
+	if err != nil {
+		return err
+	}
+	var tail types.SegmentInfo
+	if len(state.Segments) > 0 {
+		tail = state.Segments[len(state.Segments)-1]
+	}
+	baseIndexes, err := segment.NewFiler(dir, fs.New()).List()
+	for id, base := range baseIndexes {
+		if id > tail.ID || (id == tail.ID && base != tail.BaseIndex) {
+			return fmt.Errorf("%w: %s does not list the segment with entry %d", ErrDamaged, metadb.FileName, base)
+		}
+	}
+	return err
 }
 
 // readSeal returns info completed with the seal in the segment's file, which it syncs. It returns nil if the file has

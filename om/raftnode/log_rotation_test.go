@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -53,4 +54,44 @@ func TestInterruptedRotation(t *testing.T) {
 
 	openAndAppend(4)
 	openAndAppend(1)
+}
+
+// An older copy of the list of segments must not make a start delete the segments that the copy lacks.
+func TestOutdatedListOfSegments(t *testing.T) {
+	const segment, entries = 64 << 10, 10
+	for name, gap := range map[string]bool{"all segments exist": false, "a segment is missing": true} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			dir, fatal := t.TempDir(), func(err error) { t.Error(err) }
+			s, err := openLogStore(dir, segment, fatal)
+			must(err)
+			list := filepath.Join(dir, metadb.FileName)
+			outdated, err := os.ReadFile(list)
+			must(err)
+			for i := range uint64(entries) {
+				must(s.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: make([]byte, segment*2/5)}))
+			}
+			must(s.close())
+			must(os.WriteFile(list, outdated, 0o644))
+			segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
+			must(err)
+			if gap {
+				must(os.Remove(segments[1]))
+			}
+
+			if s, err = openLogStore(dir, segment, fatal); err == nil {
+				must(s.GetLog(entries, new(raft.Log)))
+				must(s.close())
+			} else if !gap || !errors.Is(err, ErrDamaged) {
+				t.Fatal(err)
+			}
+			_, err = os.Stat(segments[len(segments)-1])
+			must(err)
+		})
+	}
 }

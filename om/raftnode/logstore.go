@@ -62,14 +62,14 @@ func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, er
 		if err := prepareTail(dir, meta); err != nil {
 			return err
 		}
+		if err := checkNoLaterSegment(dir, meta); err != nil {
+			return err
+		}
 		if files.list, err = identify(filepath.Join(dir, metadb.FileName)); err != nil {
 			return err
 		}
 		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segmentSize),
 			wal.WithSegmentFiler(segment.NewFiler(dir, files)))
-		if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("%w: %s does not list every segment: %w", ErrDamaged, metadb.FileName, err)
-		}
 		return err
 	})
 	if err != nil {
