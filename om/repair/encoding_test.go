@@ -449,6 +449,19 @@ func TestDecommissioningMovesShards(t *testing.T) {
 	}
 }
 
+func TestRepairsDoNotWaitForADecommissionedNode(t *testing.T) {
+	c := encoded(t, "abcdefg", rs42, 1)
+	leaver := c.member(1, 0)
+	c.setState(leaver, ompb.Decommissioning)
+	c.until("the node is decommissioned", func() bool { return c.reg.State(leaver.node.Id) == ompb.Decommissioned })
+	leaver.up = false
+	clear(c.member(1, 1).shards)
+	c.until("the lost shard is rebuilt", func() bool { return c.shard(1, 1) != nil })
+	if c.repl.view.Health(leaver.node.Id) == fleet.Dead {
+		t.Error("the repair has waited until the decommissioned node was dead")
+	}
+}
+
 // An empty container waits for its fence, because dead members may have a block. A member without any need not.
 func TestAnEmptyContainerHoldsNoDecommissioningUp(t *testing.T) {
 	c := encoded(t, "aaaaaa", rs22, 1)

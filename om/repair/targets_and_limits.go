@@ -291,12 +291,21 @@ func (p *plan) sources(c evaluation.Container, a evaluation.Action) (list []sour
 		id, n := x.ID(), p.nodes.Get(x.Node.ID)
 		switch {
 		case x.Report == nil || x.Node.Health == fleet.Dead || n == nil:
+		case !c.Info.Fenced && handedOver(c, x): // before the fence, an order fails unless every source answers
 		case x.Node.ID == a.Node && id == fleet.IDOf(a.Encoding, a.Shard):
 		default:
 			list = append(list, source{n.Node, id})
 		}
 	}
 	return list
+}
+
+// handedOver reports whether a shard is on a decommissioned node, which may be switched off at any time, and a member
+// has a sound copy of that shard.
+func handedOver(c evaluation.Container, old evaluation.Shard) bool {
+	return old.Node.State == ompb.Decommissioned && slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
+		return sh.ID() == old.ID() && sh.Node.ID != old.Node.ID && sh.Sound()
+	})
 }
 
 func (p *plan) rank(x evaluation.Replica) int {
