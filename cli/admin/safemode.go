@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cli"
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
@@ -56,7 +58,14 @@ func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Nodes
 			alive++
 		}
 	}
-	ready = alive >= minimum
+	status, err := c.Status(ctx)
+	if err != nil {
+		return false, err
+	}
+	obstacle := slices.IndexFunc(status.Problems, func(p client.Problem) bool {
+		return p.Kind == "safe-mode" || p.Kind == "store-full"
+	})
+	ready = alive >= minimum && obstacle < 0
 	state := "in"
 	if ready {
 		state = "out of"
@@ -64,7 +73,10 @@ func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Nodes
 	fmt.Fprintf(s.Out, "SCM is %s safe mode.\n", state)
 	if s.Verbose {
 		fmt.Fprintf(s.Out, "validated:%t, DataNodeSafeModeRule, registered datanodes (=%d), "+
-			"healthy datanodes (=%d) >= required datanodes (=%d)\n", ready, len(list), alive, minimum)
+			"healthy datanodes (=%d) >= required datanodes (=%d)\n", alive >= minimum, len(list), alive, minimum)
+		if obstacle >= 0 {
+			fmt.Fprintln(s.Out, status.Problems[obstacle].Meaning)
+		}
 	}
 	return ready, nil
 }
