@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +20,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/standalone"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // bucketThreads is how many objects of a bucket are copied at a time.
@@ -35,6 +40,9 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
 	r.folders, r.ID, r.Incomplete = []string{dir}, conf.Default().String("ozone.om.node.id"), true
 	if _, err := r.restore(ctx, at, point); err != nil {
+		return err
+	}
+	if err := r.addConfiguredKeys(point.Files[0].EncryptionKeys); err != nil {
 		return err
 	}
 	from := s3import.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()}
@@ -56,8 +64,30 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 		r.bucket, timeOf(point.Point), copied)
 }
 
+// addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys with other ids.
+func (r *restoring) addConfiguredKeys(keys []byte) error {
+	settings, err := r.Config()
+	if err != nil {
+		return err
+	}
+	configured, err := backup.EncryptionKeys(settings)
+	if err != nil { // the restore point usually has all keys
+		fmt.Fprintf(r.Err, "Warning: %v.\n", err)
+	}
+	for line := range bytes.Lines(configured) {
+		extended := slices.Concat(keys, []byte("\n"), line)
+		if _, err := sse.ParseKeyring(extended); err == nil {
+			keys = extended
+		}
+	}
+	if keys == nil {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(r.keysDir(), disks.SSEKey), keys, 0o600)
+}
+
 // trialSettings returns the settings of a trial that reads a backup, and has a root user. Of the user's settings, which
-// may name the files and ports of the running store, it takes only those that are needed to decrypt.
+// may name the files and ports of the running store, it takes only those of Vault.
 func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3import.Endpoint) (*conf.Config, error) {
 	given, err := r.Config()
 	if err != nil {
@@ -69,9 +99,7 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 		values["mini.s3g.root.access.key"], values["mini.s3g.root.secret.key"] = root.AccessKey, root.SecretKey
 	}
 	for _, key := range conf.Keys() {
-		needed := strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") ||
-			(strings.HasPrefix(key.Name, "ozone.s3g.sse.key") && point.Files[0].EncryptionKeys == nil)
-		if needed && key.Kind == conf.KindString && given.IsSet(key.Name) {
+		if strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") && key.Kind == conf.KindString && given.IsSet(key.Name) {
 			values[key.Name] = given.String(key.Name)
 		}
 	}
