@@ -2,12 +2,24 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
+
+// searchRest is how many times as long as a search for missing keys has taken the Service waits before repeating it.
+const searchRest = 9
+
+// Keyring has keys of server-side encryption. See sse.Keyring.
+type Keyring interface {
+	Fingerprints() []string
+	Try(kind, id, encryptionContext string, wrapped []byte) (fingerprint string, ok bool)
+}
 
 // CompareKeys fails if a running gateway has a key of server-side encryption that the backup would not get. It returns
 // the number of running gateways.
@@ -22,7 +34,7 @@ func (s Store) CompareKeys(ctx context.Context) (gateways int, _ error) {
 func (s Store) compareKeysWith(gateways []*ompb.AnnounceGateway) error {
 	for _, gateway := range gateways {
 		for _, key := range gateway.EncryptionKeys {
-			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(s.KeyFingerprints, key) {
+			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(s.Keyring.Fingerprints(), key) {
 				return ozerr.New(ozerr.InvalidArgument, "the backup does not get the key %q, which the store uses "+
 					"for server-side encryption: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file the same values "+
 					"everywhere as at the gateway %s", id, gateway.Name)
@@ -32,33 +44,68 @@ func (s Store) compareKeysWith(gateways []*ompb.AnnounceGateway) error {
 	return nil
 }
 
-// checkKeys is like CompareKeys, but also fails for a key with which a stopped gateway has encrypted objects. After the
-// final round, a key does not count if a running gateway has it, because the other gateways continue the backup.
-func (s *Service) checkKeys(ctx context.Context, final bool) error {
-	if final && len(s.missingKeys) == 0 {
+// FindDataKey returns the first data key of a store that matches, or nil. It may read the rows of all objects.
+func FindDataKey(ctx context.Context, c *client.Client, matches func(*ompb.DataKey) bool) (*ompb.DataKey, error) {
+	for from := new(ompb.DataKeyPosition); from != nil; {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: from})
+		if err != nil {
+			return nil, err
+		}
+		if i := slices.IndexFunc(state.DataKeys.GetKeys(), matches); i >= 0 {
+			return state.DataKeys.Keys[i], nil
+		}
+		from = state.DataKeys.GetNext()
+	}
+	return nil, nil
+}
+
+// TryKeys fails if an object needs an encryption key that the backup does not get. A restore makes the same test.
+func (s Store) TryKeys(ctx context.Context) error {
+	key, err := FindDataKey(ctx, s.Client, func(key *ompb.DataKey) bool {
+		_, ok := s.Keyring.Try(key.Kind, key.KeyId, key.Context, key.Wrapped)
+		return !ok
+	})
+	if key == nil {
+		return err
+	}
+	return ozerr.New(ozerr.InvalidArgument, "the backup lacks the encryption key %q, which objects or their history "+
+		"need: give the key to all gateways and restart them, or delete and purge those objects", key.KeyId)
+}
+
+// keySearch is what the Service knows of missing encryption keys.
+type keySearch struct {
+	passed  chain     // for which TryKeys has last succeeded
+	suspect bool      // since then, a gateway has had a further key, or an object has needed one
+	missing error     // what TryKeys has last found
+	next    time.Time // until then, that result stands
+}
+
+// checkKeys fails if a restore may lack an encryption key. The keys of all objects are tried once for each base, which
+// has read all rows anyway, and after a gateway has had a further key. A stop has time for that only on suspicion.
+func (s *Service) checkKeys(ctx context.Context, w *Writer) error {
+	if w.stopped && !s.keys.suspect {
 		return nil
 	}
 	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
 		return err
 	}
-	var running []string
-	for _, gateway := range state.Gateways {
-		keys := gateway.EncryptionKeys
-		if len(keys) > 0 && !slices.Contains(s.store.KeyFingerprints, keys[0]) &&
-			!slices.Contains(s.missingKeys, keys[0]) {
-			s.missingKeys = append(s.missingKeys, keys[0])
+	if err := s.store.compareKeysWith(state.Gateways); err != nil {
+		if s.keys.suspect = true; w.stopped {
+			return nil // the gateway with the further key continues the backup
 		}
-		running = append(running, keys...)
+		return err
 	}
-	for _, key := range s.missingKeys {
-		if id, _, _ := strings.Cut(key, ":"); !slices.Contains(running, key) {
-			return ozerr.New(ozerr.InvalidArgument, "neither the backup nor a running gateway has the key %q, which "+
-				"a gateway has used for server-side encryption: give the key to all gateways, and restart them", id)
-		}
+	if (s.keys.passed == w.last.chain && !s.keys.suspect) || time.Now().Before(s.keys.next) {
+		return s.keys.missing
 	}
-	if final {
-		return nil
+	began := time.Now()
+	switch err = s.store.TryKeys(ctx); {
+	case err == nil:
+		s.keys = keySearch{passed: w.last.chain}
+	case errors.Is(err, ozerr.InvalidArgument):
+		s.keys = keySearch{suspect: true, missing: err, next: time.Now().Add(searchRest * time.Since(began))}
+		s.note(func() { s.complete = time.Time{} })
 	}
-	return s.store.compareKeysWith(state.Gateways)
+	return err
 }

@@ -149,6 +149,7 @@ type fixture struct {
 	freed              bool              // all blocks were deleted after om has listed them
 	restoring, lacking bool
 	gateways           []*ompb.AnnounceGateway
+	dataKeys           []*ompb.DataKey
 	recovery           uint64
 	abandoned          uint64 // a block that has other content than restoreBlock expects
 }
@@ -196,7 +197,8 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 	switch resp = new(ompb.Response); {
 	case req.GetGetBackupState() != nil:
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
-			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery}}
+			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery,
+			DataKeys: &ompb.DataKeyPage{Keys: f.dataKeys}}}
 	case req.GetGetGroup() != nil:
 		resp.Result = &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "c", Applied: f.index}}
 	case req.GetListContainerBlocks() != nil:

@@ -52,9 +52,9 @@ type Service struct {
 	writer atomic.Pointer[Writer]   // nil without the lease
 
 	// Only backUp uses these three.
-	checked     error     // of the last check
-	failing     time.Time // since when rounds have been failing
-	missingKeys []string  // fingerprints of keys with which other gateways have encrypted, and which this one lacks
+	checked error     // of the last check
+	failing time.Time // since when rounds have been failing
+	keys    keySearch
 
 	mu       sync.Mutex
 	complete time.Time // everything before it is in a point
@@ -235,12 +235,15 @@ func (s *Service) step(ctx, regular context.Context) error {
 		return err
 	}
 	s.failing = time.Time{}
+	if !w.stopped {
+		ctx = regular // a search for missing keys must not delay the final round
+	}
 	return s.noteComplete(ctx, w, began)
 }
 
 // noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
 func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
-	if err := s.checkKeys(ctx, w.stopped); err != nil {
+	if err := s.checkKeys(ctx, w); err != nil {
 		return err
 	}
 	s.note(func() { s.complete = began })

@@ -80,7 +80,7 @@ func TestBackupRunIsNoClone(t *testing.T) {
 
 func TestBackupWithoutTheKeyOfAnotherGatewayIsIncomplete(t *testing.T) {
 	f := newFixture(t)
-	f.store.KeyFingerprints = []string{"k1:1"}
+	f.store.Keyring = keyring{"k1:1"}
 	f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"k1:1"}}}
 	must(t, f.step(1))
 	f.gateways = append(f.gateways, &ompb.AnnounceGateway{EncryptionKeys: []string{"k2:2", "k1:1"}})
@@ -147,19 +147,31 @@ func TestIdleOriginalNoticesItsSuccessor(t *testing.T) {
 	wantError(t, f.service().step(t.Context(), t.Context()), errOtherWriter)
 }
 
-func TestMissingKeyIsReportedAfterItsGatewayHasDied(t *testing.T) {
-	for keys, needed := range map[string]bool{"new:2 k1:1": true, "k1:1 retired:0": false} {
+// keyring consists of fingerprints, and unwraps every data key with one of their ids.
+type keyring []string
+
+func (k keyring) Fingerprints() []string { return k }
+
+func (k keyring) Try(_, id, _ string, _ []byte) (string, bool) {
+	return "", slices.ContainsFunc(k, func(key string) bool { return strings.HasPrefix(key, id+":") })
+}
+
+func TestKeyOfADeadGatewayIsMissingOnlyIfObjectsNeedIt(t *testing.T) {
+	for used, needed := range map[string]bool{"new": true, "k1": false} {
 		f := newFixture(t)
-		f.store.KeyFingerprints = []string{"k1:1"}
+		f.store.Keyring = keyring{"k1:1"}
 		must(t, f.step(1))
 		s := f.service()
-		f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: strings.Fields(keys)}}
+		must(t, s.step(t.Context(), t.Context()))
+		f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"new:2", "k1:1"}}}
+		f.dataKeys = []*ompb.DataKey{{KeyId: used}}
 		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
 		must(t, f.stop(s)) // the other gateway would continue the backup
 		f.gateways = nil
-		for _, err := range []error{s.step(t.Context(), t.Context()), f.stop(s)} {
+		restarted := f.service().step(t.Context(), t.Context())
+		for _, err := range []error{s.step(t.Context(), t.Context()), f.stop(s), restarted} {
 			if (err != nil) != needed {
-				t.Errorf("after a gateway with the keys %s: %v", keys, err)
+				t.Errorf("with an object that needs the key %s: %v", used, err)
 			}
 		}
 	}

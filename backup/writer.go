@@ -37,10 +37,10 @@ const (
 
 // Store is the store that is backed up.
 type Store struct {
-	Client          *client.Client
-	OMs             []ombackup.Source // each om by itself
-	EncryptionKeys  []byte            // the text of the gateways' key file; nil if there is none
-	KeyFingerprints []string          // of those keys, as gateways announce them
+	Client         *client.Client
+	OMs            []ombackup.Source // each om by itself
+	EncryptionKeys []byte            // the text of the gateways' key file; nil if there is none
+	Keyring        Keyring           // has those keys
 }
 
 // Sources returns the oms for a Store.

@@ -520,3 +520,38 @@ func TestRestoreNeedsTheKeysOfItsObjects(t *testing.T) {
 	store = startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+dir+"/usb", "-D", namesake)
 	newOperator(t, "--om", store.om).refuses("backup wait", id)
 }
+
+func TestRemovedKeyIsMissedWhileObjectsNeedIt(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	key := func(id string) string { return "ozone.s3g.sse.keys=" + id + ":" + strings.Repeat("A", 43) + "=" }
+	connect := func(endpoint string) *minio.Client {
+		s3, err := minio.New(strings.TrimPrefix(endpoint, "http://"),
+			&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+		check(t, err)
+		return s3
+	}
+	store := startLocal(t, dir+"/old", "-D", key("old-key"))
+	s3 := connect(store.endpoint)
+	check(t, s3.MakeBucket(t.Context(), "docs", minio.MakeBucketOptions{}))
+	_, err := s3.PutObject(t.Context(), "docs", "key", strings.NewReader("x"), 1,
+		minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
+	check(t, err)
+	check(t, store.interrupt())
+
+	store = startLocal(t, dir+"/old", "-D", key("new-key"))
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
+	admin.refuses("admin check", "")
+	admin.refuses("backup run --new "+dir+"/usb -D "+key("new-key"), "old-key")
+	admin.run("backup restore --incomplete "+dir+"/usb "+dir+"/new", "old-key")
+
+	store = startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+dir+"/usb")
+	admin = newOperator(t, "--om", store.om, "-D", backupPassword)
+	admin.refuses("backup wait", "old-key")
+	s3 = connect(store.endpoint)
+	check(t, s3.RemoveObject(t.Context(), "docs", "key", minio.RemoveObjectOptions{}))
+	admin.run("sh bucket purge-history /s3v/docs --yes")
+	check(t, s3.RemoveBucket(t.Context(), "docs"))
+	admin.run("backup wait")
+	admin.run("backup restore " + dir + "/usb --bucket docs -e " + store.endpoint + " -D " + key("old-key"))
+}

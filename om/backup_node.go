@@ -11,7 +11,9 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -47,7 +49,25 @@ type backupNode struct {
 	pause   time.Duration
 }
 
-// backupState answers GetBackupState.
+// answerBackupState answers GetBackupState.
+func (s *Server) answerBackupState(ctx context.Context, t *leaderState,
+	req *ompb.GetBackupState) (*ompb.BackupState, error) {
+	state, err := s.backupState(ctx, t, req)
+	if err != nil {
+		return nil, err
+	}
+	if req.WantGateways {
+		state.Gateways = t.gateways.Running(ctx, t.since)
+	}
+	if req.DataKeysFrom != nil {
+		state.DataKeys, err = raftnode.Read(s.node, func(tx *table.Txn) *ompb.DataKeyPage {
+			return datakeys.Page(tx, req.DataKeysFrom)
+		})
+	}
+	return state, err
+}
+
+// backupState returns the state of the backup and of a restore, and takes the offer of a gateway.
 func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetBackupState) (*ompb.BackupState, error) {
 	b := &t.backup
 	if err := b.mu.LockContext(ctx); err != nil {

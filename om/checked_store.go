@@ -57,6 +57,10 @@ func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
 	return all
 }
 
+func (c *checkedStore) Gateways(ctx context.Context) []*ompb.AnnounceGateway {
+	return c.t.gateways.Running(ctx, c.t.since)
+}
+
 func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error) {
 	if id == c.s.cfg.ID {
 		return c.s.scrubFiles()

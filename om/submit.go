@@ -144,10 +144,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		t.tokens.SignLeases(leases, req.User)
 		return &ompb.Response{Result: &ompb.Response_Leases{Leases: leases}}, nil
 	case *ompb.Request_GetBackupState:
-		state, err := s.backupState(ctx, t, op.GetBackupState)
-		if err == nil && op.GetBackupState.GetWantGateways() {
-			state.Gateways = t.gateways.Running(ctx, t.since)
-		}
+		state, err := s.answerBackupState(ctx, t, op.GetBackupState)
 		return &ompb.Response{Result: &ompb.Response_BackupState{BackupState: state}}, err
 	case *ompb.Request_KeepBlocks:
 		return &ompb.Response{}, t.blocks.Keep(op.KeepBlocks.Blocks)

@@ -22,7 +22,7 @@ func (c *Cluster) startBackup(settings *conf.Config, gateway s3g.Config) (*backu
 	}
 	cfg.AdminKey, cfg.OMAddresses = gateway.AdminKey, []string{c.OMAddress()}
 	store := backup.Store{Client: c.client, OMs: backup.Sources([]client.Submitter{c.om}), EncryptionKeys: keys}
-	store.KeyFingerprints = gateway.ClusterKeys.Fingerprints()
+	store.Keyring = gateway.ClusterKeys
 	s, err := backup.Start(cfg, store, c.log("backup"))
 	if err != nil {
 		return nil, err

@@ -1,40 +1,28 @@
 package restore
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Keyring has keys of server-side encryption. See sse.Keyring.
-type Keyring interface {
-	Try(kind, id, encryptionContext string, wrapped []byte) (fingerprint string, ok bool)
-}
-
 // findKeys notes which encryption keys the versions, past versions and uploads need.
 func (e *edit) findKeys(tx *table.Txn, row *ompb.RestoreInfo) {
-	for _, versions := range []table.KeyTable{table.Keys, table.Versions, table.Past} {
-		rows := versions.Iter(tx, nil)
-		for ok := rows.Seek(nil); ok; ok = rows.Next() {
-			e.findKey(versions.DecodeMeta(rows).Encryption, row)
+	for from := new(ompb.DataKeyPosition); from != nil; {
+		page := datakeys.Page(tx, from)
+		for _, key := range page.Keys {
+			e.findKey(key, row)
 		}
-		rows.Close()
-	}
-	for _, upload := range table.Uploads.Scan(tx, nil, nil) {
-		e.findKey(upload.Encryption, row)
+		from = page.Next
 	}
 }
 
-func (e *edit) findKey(of *ompb.Encryption, row *ompb.RestoreInfo) {
-	id, isARN := strings.CutPrefix(of.GetKeyId(), "arn:aws:kms:")
-	if of.GetKind() != "SSE-S3" && (!isARN || bytes.HasPrefix(of.WrappedKey, []byte("vault:"))) {
-		return // there is no key, or a client or Vault has the key
-	}
+func (e *edit) findKey(key *ompb.DataKey, row *ompb.RestoreInfo) {
 	for _, ring := range e.Keyrings {
-		fingerprint, ok := ring.Try(of.Kind, of.KeyId, of.Context, of.WrappedKey)
+		fingerprint, ok := ring.Try(key.Kind, key.KeyId, key.Context, key.Wrapped)
 		if ok {
 			addOnce(&row.NeededKeys, fingerprint)
 			return
@@ -42,8 +30,8 @@ func (e *edit) findKey(of *ompb.Encryption, row *ompb.RestoreInfo) {
 			addOnce(&row.WrongKeys, fingerprint)
 		}
 	}
-	addOnce(&row.NeededKeys, id+":")
-	addOnce(&e.MissingKeys, id)
+	addOnce(&row.NeededKeys, key.KeyId+":")
+	addOnce(&e.MissingKeys, key.KeyId)
 }
 
 func addOnce(list *[]string, s string) {

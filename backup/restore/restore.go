@@ -26,7 +26,7 @@ type Options struct {
 	// Points are all points that the backup had when the point was chosen.
 	Points []backup.Point
 	// Keyrings have the encryption keys that are available to the new store.
-	Keyrings []Keyring
+	Keyrings []backup.Keyring
 	// Incomplete accepts a point that lacks blocks or encryption keys.
 	Incomplete bool
 	// Attacked is that of the place's options. The store will use it too.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -170,7 +170,7 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 
-// checkKeys fails unless the running gateways have every encryption key that the restored objects need.
+// checkKeys fails unless the running gateways have every encryption key that the restored objects still need.
 func checkKeys(ctx context.Context, c *client.Client) error {
 	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || len(state.GetRestore().GetNeededKeys()) == 0 {
@@ -183,10 +183,17 @@ func checkKeys(ctx context.Context, c *client.Client) error {
 			"read: start a gateway, and repeat this command")
 	}
 	for _, gateway := range state.Gateways {
-		if ids := restore.KeysMissingAt(gateway, state.Restore); len(ids) > 0 {
-			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s lacks "+
-				"encryption keys that objects of the restore point need: %s. Add them to OZONE_SSE_KEYS or to "+
-				"the key file, and restart the gateway", gateway.Name, strings.Join(ids, ", "))
+		ids := restore.KeysMissingAt(gateway, state.Restore)
+		if len(ids) == 0 {
+			continue
+		}
+		key, err := backup.FindDataKey(ctx, c, func(key *ompb.DataKey) bool { return slices.Contains(ids, key.KeyId) })
+		if err != nil {
+			return err
+		} else if key != nil {
+			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s lacks the "+
+				"encryption key %q, which objects or their history need. Add the key to OZONE_SSE_KEYS or to the key "+
+				"file and restart the gateway, or delete and purge those objects", gateway.Name, key.KeyId)
 		}
 	}
 	return nil

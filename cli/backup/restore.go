@@ -225,7 +225,7 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 
 // keyrings returns the encryption keys in a restore point and in the settings. Keys that cannot be read are left out,
 // because the restore names those that it misses. The configured file often does not exist before the restore.
-func keyrings(point *backup.Loaded, settings *conf.Config) (rings []restore.Keyring) {
+func keyrings(point *backup.Loaded, settings *conf.Config) (rings []backup.Keyring) {
 	configured, _ := backup.EncryptionKeys(settings)
 	for _, text := range [][]byte{point.Files[0].EncryptionKeys, configured} {
 		if ring, err := sse.ParseKeyring(text); err == nil {

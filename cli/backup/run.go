@@ -53,7 +53,7 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
 					return failed(err)
 				}
-				if err := compareKeys(cmd.Context(), store, withoutKeys); err != nil {
+				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
 					return err
 				}
 				cfg := backup.FromConf(settings)
@@ -61,7 +61,10 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				if err != nil {
 					return failed(err)
 				}
-				return failed(run(cmd.Context(), s, store, at, cfg))
+				if err := run(cmd.Context(), s, store, at, cfg); err != nil || withoutKeys {
+					return failed(err)
+				}
+				return store.TryKeys(cmd.Context()) // only now, because a lost key must not prevent the backup
 			})
 		},
 	}
@@ -112,8 +115,8 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 }
 
 // compareKeys fails unless the backup would get every key that a running gateway uses. If the keys are optional, the
-// backup may get none, and no gateway has to run.
-func compareKeys(ctx context.Context, store backup.Store, optional bool) error {
+// backup may get none, and no gateway has to run. It sets the keyring of the store.
+func compareKeys(ctx context.Context, store *backup.Store, optional bool) error {
 	if store.EncryptionKeys == nil && optional {
 		return nil
 	} else if store.EncryptionKeys == nil {
@@ -124,7 +127,7 @@ func compareKeys(ctx context.Context, store backup.Store, optional bool) error {
 	if err != nil {
 		return err
 	}
-	store.KeyFingerprints = ring.Fingerprints()
+	store.Keyring = ring
 	gateways, err := store.CompareKeys(ctx)
 	if err == nil && gateways == 0 && !optional {
 		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown which keys of server-side encryption "+

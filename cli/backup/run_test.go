@@ -41,7 +41,7 @@ func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
 	for keys, enough := range map[string]bool{
 		current + old: true, old + current + key("more", "I"): true, current: false, current + key("old", "I"): false,
 	} {
-		err := compareKeys(t.Context(), backup.Store{Client: c, EncryptionKeys: []byte(keys)}, false)
+		err := compareKeys(t.Context(), &backup.Store{Client: c, EncryptionKeys: []byte(keys)}, false)
 		if (err == nil) != enough {
 			t.Errorf("with the keys %q: %v", keys, err)
 		}

@@ -59,7 +59,7 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	g := &gateway{parts: daemon.Closers{om.Close, nodes.Close, store.Close}}
 	settings, source := backup.FromConf(c), backup.Store{Client: store, OMs: backup.Sources(om.OMs())}
 	settings.AdminKey, settings.OMAddresses = cfg.AdminKey, oms
-	source.KeyFingerprints = cfg.ClusterKeys.Fingerprints()
+	source.Keyring = cfg.ClusterKeys
 	if source.EncryptionKeys, err = backup.EncryptionKeys(c); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}

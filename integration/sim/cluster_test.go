@@ -261,7 +261,8 @@ func (c *cluster) startGateway(name string, p *process) {
 	})
 	settings := c.backup
 	settings.Network, settings.Address, settings.AdminKey = p.network, ":9860", c.adminKey
-	b, err := backup.Start(settings, backup.Store{Client: store, OMs: backup.Sources(leader.OMs())}, c.log(name))
+	source := backup.Store{Client: store, OMs: backup.Sources(leader.OMs()), Keyring: keys}
+	b, err := backup.Start(settings, source, c.log(name))
 	c.must(err)
 	p.parts = append(p.parts, func() error {
 		if p.killed {

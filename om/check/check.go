@@ -18,6 +18,8 @@ type Store interface {
 	View(ctx context.Context, read func(Rows) error) error
 	// OMs returns what is known about each om of the group.
 	OMs(ctx context.Context) []OM
+	// Gateways returns the gateways that run.
+	Gateways(ctx context.Context) []*ompb.AnnounceGateway
 	// ScrubOM has an om verify its files, and returns the damage.
 	ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error)
 	// BackupKeepers returns the datanodes that keep backups of the metadata.
@@ -65,6 +67,7 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 		return nil, err
 	}
 	m.checkOMs(ctx, store, o)
+	m.checkEncryptionKeys(ctx, store)
 	report := &ompb.CheckReport{ReadData: o.ReadData, Rows: m.sum.rows, Versions: m.versions, Blocks: m.blocks}
 	d := &data{metadata: m, store: store, options: o, report: report, silent: map[string]error{}}
 	d.options.Step = func(done float64) error { return o.Step(share + done*(1-share)) }

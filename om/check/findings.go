@@ -18,6 +18,7 @@ const (
 	KindCounter          = "counter"
 	KindOMs              = "oms"
 	KindLostBlocks       = "lost-blocks"
+	KindMissingKey       = "missing-key"
 	KindRedundancy       = "redundancy"
 	KindDamagedCopy      = "damaged-copy"
 	KindDamagedFile      = "damaged-file"

@@ -144,6 +144,7 @@ type GetBackupState struct {
 	Inquiry       *OriginalInquiry `protobuf:"bytes,4,opt,name=inquiry,proto3" json:"inquiry,omitempty"` // a new question, or the answer of a gateway
 	Folder        *BackupFolder    `protobuf:"bytes,5,opt,name=folder,proto3" json:"folder,omitempty"`   // with an offer; unset: the backup is in a bucket
 	WantGateways  bool             `protobuf:"varint,6,opt,name=want_gateways,json=wantGateways,proto3" json:"want_gateways,omitempty"`
+	DataKeysFrom  *DataKeyPosition `protobuf:"bytes,7,opt,name=data_keys_from,json=dataKeysFrom,proto3" json:"data_keys_from,omitempty"` // if set, a page of data keys is wanted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +221,186 @@ func (x *GetBackupState) GetWantGateways() bool {
 	return false
 }
 
+func (x *GetBackupState) GetDataKeysFrom() *DataKeyPosition {
+	if x != nil {
+		return x.DataKeysFrom
+	}
+	return nil
+}
+
+// DataKey is the key of one object, wrapped with a key of the gateways.
+type DataKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                // as in Encryption
+	KeyId         string                 `protobuf:"bytes,2,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"` // as in the key file
+	Context       string                 `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
+	Wrapped       []byte                 `protobuf:"bytes,4,opt,name=wrapped,proto3" json:"wrapped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataKey) Reset() {
+	*x = DataKey{}
+	mi := &file_ompb_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataKey) ProtoMessage() {}
+
+func (x *DataKey) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataKey.ProtoReflect.Descriptor instead.
+func (*DataKey) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *DataKey) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DataKey) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *DataKey) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
+}
+
+func (x *DataKey) GetWrapped() []byte {
+	if x != nil {
+		return x.Wrapped
+	}
+	return nil
+}
+
+type DataKeyPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         uint32                 `protobuf:"varint,1,opt,name=table,proto3" json:"table,omitempty"`
+	Row           []byte                 `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataKeyPosition) Reset() {
+	*x = DataKeyPosition{}
+	mi := &file_ompb_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataKeyPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataKeyPosition) ProtoMessage() {}
+
+func (x *DataKeyPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataKeyPosition.ProtoReflect.Descriptor instead.
+func (*DataKeyPosition) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DataKeyPosition) GetTable() uint32 {
+	if x != nil {
+		return x.Table
+	}
+	return 0
+}
+
+func (x *DataKeyPosition) GetRow() []byte {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+type DataKeyPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*DataKey             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	Next          *DataKeyPosition       `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // unset after the last page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataKeyPage) Reset() {
+	*x = DataKeyPage{}
+	mi := &file_ompb_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataKeyPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataKeyPage) ProtoMessage() {}
+
+func (x *DataKeyPage) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataKeyPage.ProtoReflect.Descriptor instead.
+func (*DataKeyPage) Descriptor() ([]byte, []int) {
+	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DataKeyPage) GetKeys() []*DataKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *DataKeyPage) GetNext() *DataKeyPosition {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
 // BackupFolder is where a gateway reads a backup from a file system.
 type BackupFolder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -232,7 +413,7 @@ type BackupFolder struct {
 
 func (x *BackupFolder) Reset() {
 	*x = BackupFolder{}
-	mi := &file_ompb_backup_proto_msgTypes[2]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -244,7 +425,7 @@ func (x *BackupFolder) String() string {
 func (*BackupFolder) ProtoMessage() {}
 
 func (x *BackupFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[2]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -257,7 +438,7 @@ func (x *BackupFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFolder.ProtoReflect.Descriptor instead.
 func (*BackupFolder) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupFolder) GetPath() string {
@@ -294,7 +475,7 @@ type OriginalInquiry struct {
 
 func (x *OriginalInquiry) Reset() {
 	*x = OriginalInquiry{}
-	mi := &file_ompb_backup_proto_msgTypes[3]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +487,7 @@ func (x *OriginalInquiry) String() string {
 func (*OriginalInquiry) ProtoMessage() {}
 
 func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[3]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +500,7 @@ func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OriginalInquiry.ProtoReflect.Descriptor instead.
 func (*OriginalInquiry) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OriginalInquiry) GetId() string {
@@ -359,13 +540,14 @@ type BackupState struct {
 	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
 	Inquiry       *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
 	Gateways      []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted
+	DataKeys      *DataKeyPage           `protobuf:"bytes,15,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`  // if wanted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupState) Reset() {
 	*x = BackupState{}
-	mi := &file_ompb_backup_proto_msgTypes[4]
+	mi := &file_ompb_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +559,7 @@ func (x *BackupState) String() string {
 func (*BackupState) ProtoMessage() {}
 
 func (x *BackupState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[4]
+	mi := &file_ompb_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +572,7 @@ func (x *BackupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
 func (*BackupState) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupState) GetRestore() *RestoreInfo {
@@ -491,6 +673,13 @@ func (x *BackupState) GetGateways() []*AnnounceGateway {
 	return nil
 }
 
+func (x *BackupState) GetDataKeys() *DataKeyPage {
+	if x != nil {
+		return x.DataKeys
+	}
+	return nil
+}
+
 // ResumeAfterRestore ends the pause of a restored store.
 type ResumeAfterRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -500,7 +689,7 @@ type ResumeAfterRestore struct {
 
 func (x *ResumeAfterRestore) Reset() {
 	*x = ResumeAfterRestore{}
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +701,7 @@ func (x *ResumeAfterRestore) String() string {
 func (*ResumeAfterRestore) ProtoMessage() {}
 
 func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +714,7 @@ func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAfterRestore.ProtoReflect.Descriptor instead.
 func (*ResumeAfterRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{8}
 }
 
 // BackupNeeds is the row that says what the store needs from its backup.
@@ -539,7 +728,7 @@ type BackupNeeds struct {
 
 func (x *BackupNeeds) Reset() {
 	*x = BackupNeeds{}
-	mi := &file_ompb_backup_proto_msgTypes[6]
+	mi := &file_ompb_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +740,7 @@ func (x *BackupNeeds) String() string {
 func (*BackupNeeds) ProtoMessage() {}
 
 func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[6]
+	mi := &file_ompb_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +753,7 @@ func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupNeeds.ProtoReflect.Descriptor instead.
 func (*BackupNeeds) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BackupNeeds) GetContinuous() bool {
@@ -591,7 +780,7 @@ type ExpectBackup struct {
 
 func (x *ExpectBackup) Reset() {
 	*x = ExpectBackup{}
-	mi := &file_ompb_backup_proto_msgTypes[7]
+	mi := &file_ompb_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +792,7 @@ func (x *ExpectBackup) String() string {
 func (*ExpectBackup) ProtoMessage() {}
 
 func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[7]
+	mi := &file_ompb_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +805,7 @@ func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectBackup.ProtoReflect.Descriptor instead.
 func (*ExpectBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{7}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExpectBackup) GetContinuous() bool {
@@ -644,14 +833,26 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\vneeded_keys\x18\b \x03(\tR\n" +
 	"neededKeys\x12\x1d\n" +
 	"\n" +
-	"wrong_keys\x18\t \x03(\tR\twrongKeys\"\xf2\x01\n" +
+	"wrong_keys\x18\t \x03(\tR\twrongKeys\"\xb3\x02\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
 	"\x0fwant_secret_key\x18\x03 \x01(\bR\rwantSecretKey\x123\n" +
 	"\ainquiry\x18\x04 \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x12.\n" +
 	"\x06folder\x18\x05 \x01(\v2\x16.ozone.om.BackupFolderR\x06folder\x12#\n" +
-	"\rwant_gateways\x18\x06 \x01(\bR\fwantGateways\"S\n" +
+	"\rwant_gateways\x18\x06 \x01(\bR\fwantGateways\x12?\n" +
+	"\x0edata_keys_from\x18\a \x01(\v2\x19.ozone.om.DataKeyPositionR\fdataKeysFrom\"h\n" +
+	"\aDataKey\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x15\n" +
+	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x18\n" +
+	"\acontext\x18\x03 \x01(\tR\acontext\x12\x18\n" +
+	"\awrapped\x18\x04 \x01(\fR\awrapped\"9\n" +
+	"\x0fDataKeyPosition\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\rR\x05table\x12\x10\n" +
+	"\x03row\x18\x02 \x01(\fR\x03row\"c\n" +
+	"\vDataKeyPage\x12%\n" +
+	"\x04keys\x18\x01 \x03(\v2\x11.ozone.om.DataKeyR\x04keys\x12-\n" +
+	"\x04next\x18\x02 \x01(\v2\x19.ozone.om.DataKeyPositionR\x04next\"S\n" +
 	"\fBackupFolder\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x17\n" +
@@ -659,7 +860,7 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x0fOriginalInquiry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\banswered\x18\x02 \x01(\bR\banswered\x12\x1c\n" +
-	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xd8\x03\n" +
+	"\tobjection\x18\x03 \x01(\tR\tobjection\"\x8c\x04\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -677,7 +878,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\alacking\x18\v \x01(\bR\alacking\x12\x1a\n" +
 	"\bchecking\x18\f \x01(\bR\bchecking\x123\n" +
 	"\ainquiry\x18\r \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x125\n" +
-	"\bgateways\x18\x0e \x03(\v2\x19.ozone.om.AnnounceGatewayR\bgateways\"\x14\n" +
+	"\bgateways\x18\x0e \x03(\v2\x19.ozone.om.AnnounceGatewayR\bgateways\x122\n" +
+	"\tdata_keys\x18\x0f \x01(\v2\x15.ozone.om.DataKeyPageR\bdataKeys\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
@@ -701,29 +903,36 @@ func file_ompb_backup_proto_rawDescGZIP() []byte {
 	return file_ompb_backup_proto_rawDescData
 }
 
-var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_ompb_backup_proto_goTypes = []any{
 	(*RestoreInfo)(nil),        // 0: ozone.om.RestoreInfo
 	(*GetBackupState)(nil),     // 1: ozone.om.GetBackupState
-	(*BackupFolder)(nil),       // 2: ozone.om.BackupFolder
-	(*OriginalInquiry)(nil),    // 3: ozone.om.OriginalInquiry
-	(*BackupState)(nil),        // 4: ozone.om.BackupState
-	(*ResumeAfterRestore)(nil), // 5: ozone.om.ResumeAfterRestore
-	(*BackupNeeds)(nil),        // 6: ozone.om.BackupNeeds
-	(*ExpectBackup)(nil),       // 7: ozone.om.ExpectBackup
-	(*AnnounceGateway)(nil),    // 8: ozone.om.AnnounceGateway
+	(*DataKey)(nil),            // 2: ozone.om.DataKey
+	(*DataKeyPosition)(nil),    // 3: ozone.om.DataKeyPosition
+	(*DataKeyPage)(nil),        // 4: ozone.om.DataKeyPage
+	(*BackupFolder)(nil),       // 5: ozone.om.BackupFolder
+	(*OriginalInquiry)(nil),    // 6: ozone.om.OriginalInquiry
+	(*BackupState)(nil),        // 7: ozone.om.BackupState
+	(*ResumeAfterRestore)(nil), // 8: ozone.om.ResumeAfterRestore
+	(*BackupNeeds)(nil),        // 9: ozone.om.BackupNeeds
+	(*ExpectBackup)(nil),       // 10: ozone.om.ExpectBackup
+	(*AnnounceGateway)(nil),    // 11: ozone.om.AnnounceGateway
 }
 var file_ompb_backup_proto_depIdxs = []int32{
-	3, // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	2, // 1: ozone.om.GetBackupState.folder:type_name -> ozone.om.BackupFolder
-	0, // 2: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
-	3, // 3: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	8, // 4: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	6,  // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	5,  // 1: ozone.om.GetBackupState.folder:type_name -> ozone.om.BackupFolder
+	3,  // 2: ozone.om.GetBackupState.data_keys_from:type_name -> ozone.om.DataKeyPosition
+	2,  // 3: ozone.om.DataKeyPage.keys:type_name -> ozone.om.DataKey
+	3,  // 4: ozone.om.DataKeyPage.next:type_name -> ozone.om.DataKeyPosition
+	0,  // 5: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
+	6,  // 6: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	11, // 7: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
+	4,  // 8: ozone.om.BackupState.data_keys:type_name -> ozone.om.DataKeyPage
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_ompb_backup_proto_init() }
@@ -738,7 +947,7 @@ func file_ompb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_backup_proto_rawDesc), len(file_ompb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

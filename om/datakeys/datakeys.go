@@ -1,0 +1,59 @@
+// Package datakeys lists the data keys that were wrapped with a key of the gateways. They show which encryption keys a
+// store needs.
+package datakeys
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	pageRows = 2000
+	// pageBytes keeps a page within one message, although clients choose the lengths of encryption contexts.
+	pageBytes = 1 << 20
+)
+
+// source is a table whose rows may have a data key.
+type source struct {
+	iter       func(*table.Txn, []byte) *table.Iter
+	encryption func(*table.Iter) *ompb.Encryption
+}
+
+// sources returns the tables in the order in which an object passes through them, so that an object that is completed
+// or overwritten between two pages is not missed.
+func sources() []source {
+	ofUpload := func(row *table.Iter) *ompb.Encryption { return table.Uploads.Decode(row).Encryption }
+	all := []source{{table.Uploads.Iter, ofUpload}}
+	for _, versions := range []table.KeyTable{table.Keys, table.Versions, table.Past} {
+		ofVersion := func(row *table.Iter) *ompb.Encryption { return versions.DecodeMeta(row).Encryption }
+		all = append(all, source{versions.Iter, ofVersion})
+	}
+	return all
+}
+
+// Page returns some data keys of uploads, versions and past versions. An empty position is the beginning.
+func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
+	page, all := &ompb.DataKeyPage{}, sources()
+	if from.Table >= uint32(len(all)) {
+		return page
+	}
+	rows := all[from.Table].iter(tx, nil)
+	defer rows.Close()
+	more, size := rows.Seek(from.Row), 0
+	for n := 0; more && n < pageRows && size < pageBytes; n, more = n+1, rows.Next() {
+		if key := all[from.Table].encryption(rows).DataKey(); key != nil {
+			page.Keys = append(page.Keys, key)
+			size += proto.Size(key)
+		}
+	}
+	if more {
+		page.Next = &ompb.DataKeyPosition{Table: from.Table, Row: slices.Clone(rows.Key())}
+	} else {
+		page.Next = &ompb.DataKeyPosition{Table: from.Table + 1}
+	}
+	return page
+}

@@ -1,0 +1,47 @@
+package datakeys
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestPagesHaveEachKeyOfTheGatewaysAndFitIntoMessages(t *testing.T) {
+	db, err := table.Open(t.TempDir(), table.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	tx := db.Update()
+	defer tx.Discard()
+	kinds := []*ompb.Encryption{
+		{Kind: "SSE-S3", KeyId: "ours"},
+		{Kind: "SSE-KMS", KeyId: "arn:aws:kms:ours", Context: strings.Repeat("x", 12<<10)},
+		{Kind: "SSE-KMS", KeyId: "arn:aws:kms:remote", WrappedKey: []byte("vault:v1:")},
+		{Kind: "SSE-C"},
+		nil,
+	}
+	const each = 500
+	for i := range each * len(kinds) {
+		table.Uploads.Put(tx, table.U64(uint64(i)), &ompb.UploadInfo{Encryption: kinds[i%len(kinds)]})
+	}
+	found := map[string]int{}
+	for from := new(ompb.DataKeyPosition); from != nil; {
+		page := Page(tx, from)
+		if size := proto.Size(page); size > rpc.MaxMessage {
+			t.Errorf("a page has %d bytes", size)
+		}
+		for _, key := range page.Keys {
+			found[key.KeyId]++
+		}
+		from = page.Next
+	}
+	if len(found) != 1 || found["ours"] != 2*each {
+		t.Errorf("the pages have these keys: %v, %v", found, tx.Err())
+	}
+}
