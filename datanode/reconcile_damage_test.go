@@ -81,6 +81,21 @@ func TestACopyHasTheIntactUnitsOfADamagedBlock(t *testing.T) {
 	r.check(2, map[uint64][]byte{1: data})
 }
 
+// After a crash, om repeats an order without knowing its first result.
+func TestARepeatedOrderReportsALostUnitAgain(t *testing.T) {
+	r, data := newRig(t, 2), blockData(1, 3<<20)
+	r.om.know(1, data)
+	putBig(t, r.dn[0], 1, data)
+	r.closeContainer(0)
+	flip(t, r.cfg[0], data[1<<20:][:64])
+	for i, verify := range []bool{false, false, true, true} {
+		f := r.reconcile(1, func(o *dnpb.ReconcileContainer) { o.Verify = verify }, 0)
+		if !slices.Equal(f.GetLost(), []uint64{1}) {
+			t.Fatalf("order %d does not report the block: %v", i, f)
+		}
+	}
+}
+
 func TestAFutileRepairWritesNothing(t *testing.T) {
 	r, data, _ := newLostUnitRig(t)
 	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Locals = []uint64{1} }, 1)

@@ -44,7 +44,13 @@ func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) e
 
 // fetchRemains copies the intact units of a block from other replicas, or those of a piece from other holders of the
 // same shard. Zeros stand for the lost units. The backup is no source, because it serves what a restore has left out.
+//
+// Invariant: remains look complete in the index, so they are stored only by an order that would read them if om
+// repeated that order after a crash.
 func (r *reconcile) fetchRemains(ctx context.Context, w wantedBlock) error {
+	if !r.order.GetVerify() && !r.wasMissing(w.Local) {
+		return ozerr.New(ozerr.BlockNotFound, "om does not know yet that block %d is missing", w.Local)
+	}
 	var holders []*commonpb.Node
 	for i, n := range r.order.GetSources() {
 		if r.sourceShard(i) == r.shard && n.GetId() != ompb.BackupNode {

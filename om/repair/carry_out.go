@@ -90,7 +90,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 		Container: s.container,
 		Shard:     uint32(s.subject().id),
 		Locals:    s.locals,
-		Verify:    s.locals != nil,
+		Verify:    s.locals != nil || s.adds(), // an earlier order may have left blocks with lost units there
 		Missing:   m.missing.of(s.container),
 	}
 	for _, from := range s.sources {
