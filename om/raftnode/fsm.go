@@ -3,7 +3,9 @@ package raftnode
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -29,8 +31,8 @@ const (
 const maxTxnBytes = 2 << 20
 
 // fsm applies committed entries to the table. raft calls ApplyBatch, Snapshot and Restore from
-// one goroutine. Storage errors panic: raft accepts no error here, and an om that skips
-// an entry would differ from the others.
+// one goroutine. raft accepts no error here, and an om that skips an entry would differ from the
+// others. So damage halts the fsm, and other storage errors panic.
 type fsm struct {
 	dir     string
 	opts    table.Options
@@ -39,11 +41,15 @@ type fsm struct {
 
 	changed  func([]*ompb.EventInfo) // Config.Changed
 	advanced func()                  // called after each change of the table
-	fatal    func(error)             // Config.Fatal
+	failed   func(error)             // Config.TableFailed
 
 	mu    sync.RWMutex // Restore changes db under the readers
 	db    *table.DB
 	ended bool
+
+	// halted is set when damage has prevented an entry from being applied. raft counts that entry as applied, so no
+	// later entry, read or checkpoint may succeed.
+	halted atomic.Bool
 
 	sums     recentSums
 	applied  progress
@@ -61,7 +67,7 @@ func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error)
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
 	opts.VerifyLaterAbove = 0 // for received snapshots: the scrub completes only this Open
-	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}, fatal: func(error) {}}
+	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}}
 	return f, f.loaded()
 }
 
@@ -101,7 +107,7 @@ func (f *fsm) close() error {
 func (f *fsm) use(do func(*table.DB) error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if f.ended {
+	if f.ended || f.halted.Load() {
 		return errClosed()
 	}
 	return do(f.db)
@@ -111,7 +117,7 @@ func (f *fsm) use(do func(*table.DB) error) error {
 func (f *fsm) view(read func(*table.Txn) error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if f.ended {
+	if f.ended || f.halted.Load() {
 		return errClosed()
 	}
 	tx := f.db.View()
@@ -130,10 +136,25 @@ func (f *fsm) view(read func(*table.Txn) error) error {
 // Apply is ApplyBatch of one entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies the entries in one transaction, with the index and term of the last one.
+// ApplyBatch implements raft.BatchingFSM. If the fsm has halted, the result for each entry is an error.
+func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+	if !f.halted.Load() {
+		out, err := f.applyEntries(logs)
+		if err == nil {
+			return out
+		} else if !errors.Is(err, table.ErrCorrupt) {
+			panic(err)
+		}
+		f.halted.Store(true)
+		f.failed(err) // tells the operator what to do
+	}
+	return slices.Repeat([]any{errClosed()}, len(logs))
+}
+
+// applyEntries applies the entries in one transaction, with the index and term of the last one.
 // It skips entries that the table already has, because raft replays from an older checkpoint. The
 // result for an entry is []*ompb.Response.
-func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 	out := make([]any, len(logs))
 	applied, _ := f.db.Applied()
 	var tx *table.Txn
@@ -143,7 +164,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			continue
 		}
 		if tx != nil && tx.Size() > maxTxnBytes {
-			f.commit(tx, last)
+			if err := f.commit(tx, last); err != nil {
+				return nil, err
+			}
 			tx = nil
 		}
 		if tx == nil {
@@ -151,15 +174,17 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		out[i], last = f.applyEntry(tx, l), l
 		if l.Index%sumInterval == 0 {
-			f.commit(tx, last)
+			if err := f.commit(tx, last); err != nil {
+				return nil, err
+			}
 			f.sums.note(f.db)
 			tx = nil
 		}
 	}
 	if tx != nil {
-		f.commit(tx, last)
+		return out, f.commit(tx, last)
 	}
-	return out
+	return out, nil
 }
 
 func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) []*ompb.Response {
@@ -201,7 +226,7 @@ func (f *fsm) joined(tx *table.Txn) {
 	}
 }
 
-func (f *fsm) commit(tx *table.Txn, last *raft.Log) {
+func (f *fsm) commit(tx *table.Txn, last *raft.Log) error {
 	stamped, earliest := f.lastTime.Load(), f.earliest.Load()
 	times := binary.BigEndian.AppendUint64(nil, uint64(stamped))
 	if earliest != stamped {
@@ -210,10 +235,7 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) {
 	tx.SetMeta(metaTime, times)
 	failpoint.Hit("om/fsm-before-txn")
 	if err := tx.Commit(last.Index, last.Term); err != nil {
-		if f.db.Err() != nil {
-			f.fatal(err) // tells the operator what to do
-		}
-		panic(fmt.Errorf("raftnode: commit up to entry %d: %w", last.Index, err))
+		return fmt.Errorf("raftnode: commit up to entry %d: %w", last.Index, err)
 	}
 	failpoint.Hit("om/fsm-after-txn")
 	if changes := tx.Changes(); f.changed != nil && len(changes) > 0 {
@@ -221,6 +243,7 @@ func (f *fsm) commit(tx *table.Txn, last *raft.Log) {
 	}
 	f.advanced()
 	f.applied.set(last.Index)
+	return nil
 }
 
 // configuration returns the raft membership that the table has applied, and its log index.

@@ -157,7 +157,9 @@ func (n *Node) replayJournal(last uint64) (term uint64, err error) {
 		if len(batch) == 0 {
 			return 0, fmt.Errorf("%w: the journal lacks entry %d", ErrCorruptLog, at+1)
 		}
-		n.fsm.replay(batch)
+		if err := n.fsm.replay(batch); err != nil {
+			return 0, err
+		}
 		at, term = batch[len(batch)-1].Index, batch[len(batch)-1].Term
 	}
 	_, err = n.fsm.barrier()
@@ -185,12 +187,13 @@ func journalEntries(journal Journal, index uint64) (found []*raft.Log, err error
 }
 
 // replay applies entries without raft. Like raft, it skips the entry types that are internal to raft.
-func (f *fsm) replay(logs []*raft.Log) {
+func (f *fsm) replay(logs []*raft.Log) error {
 	var own []*raft.Log
 	for _, l := range logs {
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
 			own = append(own, l)
 		}
 	}
-	f.ApplyBatch(own)
+	_, err := f.applyEntries(own)
+	return err
 }

@@ -95,7 +95,7 @@ func MoveToJournal(ctx context.Context, dir string, journal Journal) error {
 			if err := n.logs.GetLog(i, l); err != nil {
 				return err
 			}
-			if err := recoverFaults(func() error { n.fsm.replay([]*raft.Log{l}); return nil }); err != nil {
+			if err := recoverFaults(func() error { return n.fsm.replay([]*raft.Log{l}) }); err != nil {
 				return err
 			}
 		}

@@ -124,6 +124,5 @@ func (f *fsm) replayChanges(in *bufio.Reader, index uint64) (uint64, error) {
 			return 0, fmt.Errorf("the changes lack entry %d", index)
 		}
 	}
-	f.replay(logs)
-	return index, nil
+	return index, f.replay(logs)
 }

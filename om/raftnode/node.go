@@ -239,7 +239,7 @@ func (n *Node) startRaft() (err error) {
 	if n.cache, err = raft.NewLogCache(128, n.logs); err != nil {
 		return err
 	}
-	n.fsm.advanced, n.fsm.fatal = n.keepIdentityNoted(), n.cfg.Fatal
+	n.fsm.advanced, n.fsm.failed = n.keepIdentityNoted(), n.cfg.TableFailed
 	rc := n.cfg.raftConfig(n.notify)
 	if n.cfg.Bootstrap {
 		err := raft.BootstrapCluster(rc, n.cache, n.logs.votes, n.snaps, n.trans, n.cfg.configuration())

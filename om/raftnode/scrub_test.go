@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestScrubFindsDamage: damage that occurs while the node runs ends it, and the next Open fails.
@@ -95,5 +96,47 @@ func TestDamageOfALargeTable(t *testing.T) {
 	}
 	if _, err := Open(cfg); !errors.Is(err, ErrDamaged) {
 		t.Errorf("the next start: %v", err)
+	}
+}
+
+// The node reports the damage, and neither panics nor skips the entry.
+func TestDamageFoundByAWrite(t *testing.T) {
+	cfg := largeOM(t)
+	fatal := make(chan error, 2) // from the table and from the fsm
+	cfg.TableFailed = func(err error) { fatal <- err }
+	cfg.ScrubPeriod = 0
+	n := openOne(t, cfg)
+	name := filepath.Join(cfg.Dir, "table", "000001.sst")
+	intact, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	if err == nil {
+		_, err = f.Write(bytes.ReplaceAll(intact, []byte("needle"), []byte("noodle")))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for _, req := range []*ompb.Request{createBucket("vol-150-needle", "bucket"), createVolume("later")} {
+		if _, err := n.Propose(testContext(t), req); !errors.Is(err, ozerr.Unavailable) {
+			t.Fatalf("a write to the damaged table: %v", err)
+		}
+	}
+	if err := <-fatal; !errors.Is(err, table.ErrCorrupt) {
+		t.Error(err)
+	}
+	if n.Checkpoint() == nil {
+		t.Error("a checkpoint covers entries that were not applied")
+	}
+	closeNode(t, n)
+
+	if err := os.WriteFile(name, intact, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n = openOne(t, cfg)
+	defer closeNode(t, n)
+	if !hasVolume(t, n, "later") {
+		t.Error("the next start has skipped an entry")
 	}
 }
