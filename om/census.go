@@ -26,18 +26,28 @@ const (
 	writeProbeTimeout = 3 * time.Second
 )
 
-// mayFail returns how many disks, machines and racks may fail now, and the state that each om has reported.
-func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, []membership.Standing, error) {
+// answers is what the servers have said in a census.
+type answers struct {
+	oms    []membership.Standing
+	silent map[string]bool // by the id of the server
+}
+
+// mayFail returns how many disks, machines and racks may fail now, and what the servers have answered.
+func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, answers, error) {
 	began := time.Now()
 	for again := true; ; again = false {
 		census, oms, err := s.takeCensus(ctx, t, false)
 		if err != nil {
-			return nil, nil, err
+			return nil, answers{}, err
 		}
 		// A container that received its first block during the census is unconfirmed, so a second census may be needed.
 		result := census.MayFail()
 		if !again || result.UnconfirmedContainers == 0 || time.Since(began) > probeTimeout/3 {
-			return result, oms, nil
+			silent := map[string]bool{}
+			for _, server := range census.Servers {
+				silent[server.ID] = server.Condition == safety.Unconfirmed
+			}
+			return result, answers{oms, silent}, nil
 		}
 	}
 }

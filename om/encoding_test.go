@@ -1,16 +1,20 @@
 package om
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -176,6 +180,35 @@ func TestObjectsInLostShardsAreNamed(t *testing.T) {
 	until(t, []*fakeNode{first}, "all are missing", has("3 objects cannot be read", "/s3v/bucket/a", "/s3v/bucket/b", "/s3v/bucket/c"))
 }
 
+// answerProbes gives the datanode a data port at which it answers probes.
+func (n *fakeNode) answerProbes() {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	server := rpc.NewServer(zerolog.Nop())
+	server.Key = n.s.admin
+	rpc.Unary(server, "dn.Probe", func(context.Context, *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
+		return &dnpb.ProbeResponse{}, nil
+	})
+	go func() { _ = server.Serve(listener) }()
+	n.t.Cleanup(func() { _ = server.Close() })
+	n.beat = proto.CloneOf(n.beat)
+	n.beat.Node.Address = listener.Addr().String()
+	n.heartbeat()
+}
+
+func TestDatanodesThatDoNotAnswerTakeNoObjects(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	s := openServer(t, cfg)
+	t.Cleanup(func() { closeServer(t, s) })
+	startNodes(t, s, 3)[0].answerProbes()
+	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
+	if !strings.Contains(problems, "safe-mode") || !strings.Contains(problems, "2 datanodes not answering") {
+		t.Errorf("the status: %s", problems)
+	}
+}
+
 // A datanode whose disks have all failed still sends heartbeats. It counts as failed, not as full.
 func TestFailedDisksAreNotFull(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
@@ -187,6 +220,9 @@ func TestFailedDisksAreNotFull(t *testing.T) {
 		n.heartbeat()
 	}
 	all := startNodes(t, s, 3)
+	for _, n := range all {
+		n.answerProbes()
+	}
 	fail(all[0])
 	if l, err := stripeLease(t, s, smallBody); err != nil || len(l.Replicas) != 2 {
 		t.Errorf("with two of three disks: %v, %v", l, err)

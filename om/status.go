@@ -34,7 +34,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	mayFail, oms, err := s.mayFail(ctx, t)
+	mayFail, answered, err := s.mayFail(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -45,6 +45,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	f := &status.Facts{
 		Now:          time.Now(),
 		OutOf:        map[string]bool{},
+		Silent:       answered.silent,
 		Offsets:      map[string]time.Duration{},
 		Replicas:     s.view.Copies(s.cfg.Blocks.Replication),
 		Least:        s.leastReplicas(),
@@ -70,7 +71,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if f.Backup, err = s.backupState(ctx, t, &ompb.GetBackupState{}); err != nil {
 		return nil, err
 	}
-	s.describeOMs(oms, f)
+	s.describeOMs(answered.oms, f)
 	s.describeForeignNodes(t, f)
 	err = s.node.View(func(tx *table.Txn) error {
 		s.describeStore(tx, f)

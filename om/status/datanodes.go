@@ -11,11 +11,36 @@ import (
 // working returns the datanodes that get new blocks if they have room.
 func (f *Facts) working() (nodes []fleet.Status) {
 	for _, n := range f.Datanodes {
-		if n.Health == fleet.Healthy && !f.OutOf[n.ID] && !fleet.AllFailed(n.Disks) {
+		if f.shouldWork(n) && !f.Silent[n.ID] {
 			nodes = append(nodes, n)
 		}
 	}
 	return nodes
+}
+
+// shouldWork reports whether a datanode is in service, and works according to its heartbeats.
+func (f *Facts) shouldWork(n fleet.Status) bool {
+	return n.Health == fleet.Healthy && !f.OutOf[n.ID] && !fleet.AllFailed(n.Disks)
+}
+
+// silentDatanodes reports datanodes that do not count as down yet, unless they are named because of their copies.
+func silentDatanodes(f *Facts) *ompb.Problem {
+	if unconfirmedCopies(f) != nil {
+		return nil
+	}
+	var silent []string
+	for _, n := range f.Datanodes {
+		if f.shouldWork(n) && f.Silent[n.ID] {
+			silent = append(silent, fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID))
+		}
+	}
+	return warning("datanodes-silent", plural(len(silent), f.holder())+" not answering",
+		"These have not answered the metadata server just now, or cannot use a disk.", f.checkSilent(), silent)
+}
+
+func (f *Facts) checkSilent() string {
+	return f.choose("If it lasts, check their disks, and that the metadata server can reach their data ports.",
+		"If it lasts, check these disks.")
 }
 
 func deadDatanodes(f *Facts) *ompb.Problem {

@@ -40,8 +40,7 @@ func unconfirmedCopies(f *Facts) *ompb.Problem {
 	if len(f.Safety.Silent) > 0 {
 		meaning = "These have not answered the metadata server just now, or cannot use a disk, " +
 			"so their copies do not count."
-		action = f.choose("If it lasts, check their disks, and that the metadata server can reach their data ports.",
-			"If it lasts, check these disks.")
+		action = f.checkSilent()
 	}
 	return problem("copies-in-doubt", ompb.Problem_WARNING, "The store may have too few copies", meaning,
 		askBeforeStopping+action, f.Safety.Silent)

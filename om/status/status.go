@@ -24,6 +24,7 @@ type Facts struct {
 	Unadopted   []string          // datanodes that follow the metadata from before a recovery
 	Unused      error             // why the datanodes do not follow this metadata, and what to do
 	OutOf       map[string]bool   // datanodes that an administrator took out of service
+	Silent      map[string]bool   // datanodes that have not answered just now
 	Replicas    int               // copies that new blocks get
 	Least       int               // copies that a write needs at least
 	MinFree     uint64            // bytes that a datanode needs for new blocks
@@ -93,7 +94,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		restoring, paused,
 		missingObjects, lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
 		symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks, underReplicated,
-		unconfirmedCopies, shardsWithoutSpare, exposedShards, blockedConversions,
+		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,
 		lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,

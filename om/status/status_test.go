@@ -77,6 +77,8 @@ func TestAssess(t *testing.T) {
 		"failed disk":              {func(f *Facts) { f.Datanodes[1].Disks = []*dnpb.Disk{{Path: "/d1", Failed: true, Reason: "I/O error"}} }, "1 disk failed", "/d1 on dn2: I/O error", false},
 		"too few copies":           {func(f *Facts) { f.Safety = &ompb.Safety{ShortContainers: 7} }, "7 containers with too few copies", "", false},
 		"silent datanode":          {func(f *Facts) { f.Safety = &ompb.Safety{Unknown: true, Silent: []string{"dn1"}} }, "may have too few copies", "dn1", false},
+		"silent and empty":         {func(f *Facts) { f.Silent = map[string]bool{"1": true} }, "1 datanode not answering", "dn1 (1)", false},
+		"silent in maintenance":    {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
 		"failed write":             {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
 		"all holders are away":     {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers out of reach", "", true},
 		"an om without a vote":     {func(f *Facts) { f.Safety = &ompb.Safety{ShortMetadata: true} }, "has not caught up", "", false},
@@ -226,5 +228,13 @@ func TestGrowthHistory(t *testing.T) {
 				t.Errorf("after %d: %d samples of %s", i, len(h), covered)
 			}
 		}
+	}
+}
+
+func TestSafeModeBeginsBeforeSilentDatanodesAreStale(t *testing.T) {
+	f := healthy()
+	f.Silent = map[string]bool{"1": true, "2": true, "3": true}
+	if problems := Assess(f).Problems; len(problems) == 0 || problems[0].Kind != "safe-mode" {
+		t.Errorf("the problems are %v", problems)
 	}
 }
