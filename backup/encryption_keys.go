@@ -15,6 +15,12 @@ import (
 // searchRest is how many times as long as a search for missing keys has taken the Service waits before repeating it.
 const searchRest = 9
 
+// lastSearchTimeout is how long a stop waits for the first search for missing keys.
+const lastSearchTimeout = 5 * time.Second
+
+var errKeysUntried = errors.New("the final restore point was made, but it is unknown whether the backup has the " +
+	`encryption keys of all objects: run "ozone backup verify"`)
+
 // Keyring has keys of server-side encryption. See sse.Keyring.
 type Keyring interface {
 	Fingerprints() []string
@@ -63,7 +69,7 @@ func FindDataKey(ctx context.Context, c *client.Client, matches func(*ompb.DataK
 func (s Store) TryKeys(ctx context.Context) error {
 	key, err := FindDataKey(ctx, s.Client, func(key *ompb.DataKey) bool {
 		_, ok := s.Keyring.Try(key.Kind, key.KeyId, key.Context, key.Wrapped)
-		return !ok
+		return !ok && key.KeyId != ompb.VaultKeyID
 	})
 	if key == nil {
 		return err
@@ -81,10 +87,12 @@ type keySearch struct {
 }
 
 // checkKeys fails if a restore may lack an encryption key. The keys of all objects are tried once for each base, which
-// has read all rows anyway, and after a gateway has had a further key. A stop has time for that only on suspicion.
+// has read all rows anyway, and after a gateway has had a further key. A stop repeats the search only on suspicion.
 func (s *Service) checkKeys(ctx context.Context, w *Writer) error {
 	if w.stopped && !s.keys.suspect {
-		return nil
+		if err := s.finishFirstSearch(ctx); !errors.Is(err, ozerr.InvalidArgument) {
+			return err
+		}
 	}
 	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
@@ -106,6 +114,20 @@ func (s *Service) checkKeys(ctx context.Context, w *Writer) error {
 	case errors.Is(err, ozerr.InvalidArgument):
 		s.keys = keySearch{suspect: true, missing: err, next: time.Now().Add(searchRest * time.Since(began))}
 		s.note(func() { s.complete = time.Time{} })
+	}
+	return err
+}
+
+// finishFirstSearch tries the keys of all objects during a stop, unless a search has succeeded since the start.
+func (s *Service) finishFirstSearch(ctx context.Context) error {
+	if s.keys.passed != (chain{}) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastSearchTimeout)
+	defer cancel()
+	err := s.store.TryKeys(ctx)
+	if err != nil && !errors.Is(err, ozerr.InvalidArgument) {
+		return errors.Join(errKeysUntried, err)
 	}
 	return err
 }

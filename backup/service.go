@@ -120,7 +120,7 @@ func (s *Service) Shutdown() error {
 		return s.Close()
 	}
 	err := <-s.finished
-	if err != nil {
+	if err != nil && !errors.Is(err, errKeysUntried) {
 		err = fmt.Errorf("the final restore point has failed, so the backup may lack the last changes: %w",
 			cmp.Or(ctx.Err(), err))
 	}

@@ -176,3 +176,13 @@ func TestKeyOfADeadGatewayIsMissingOnlyIfObjectsNeedIt(t *testing.T) {
 		}
 	}
 }
+
+func TestStopBeforeTheFirstSearchTriesTheKeys(t *testing.T) {
+	f := newFixture(t)
+	f.store.Keyring = keyring{"k1:1"}
+	f.dataKeys = []*ompb.DataKey{{KeyId: "k1"}, {KeyId: ompb.VaultKeyID}}
+	must(t, f.step(1))
+	must(t, f.stop(f.service()))
+	f.store.Keyring = keyring{"k2:2"}
+	wantError(t, f.stop(f.service()), ozerr.InvalidArgument)
+}

@@ -180,6 +180,11 @@ type Verdict struct {
 	Bytes          uint64  // that were read
 }
 
+// ChainEnds returns the last intact point of each chain, the newest first.
+func (v Verdict) ChainEnds() []Point {
+	return slices.SortedFunc(maps.Values(chainEnds(v.Intact)), func(a, b Point) int { return b.Time.Compare(a.Time) })
+}
+
 // Verify reads every file that the points need. It calls progress with the size of each.
 func Verify(ctx context.Context, at *place.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
 	listed, err := at.List(ctx, packsFolder)

@@ -55,10 +55,10 @@ func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, err
 }
 
 // AnnounceGateway tells om that a gateway takes requests. name is its host name and port, and keys has the
-// fingerprints of its keys of server-side encryption.
-func (c *Client) AnnounceGateway(ctx context.Context, name, machine, bootID string, keys []string) error {
+// fingerprints of its keys of server-side encryption. vault says whether the gateway is configured to use Vault.
+func (c *Client) AnnounceGateway(ctx context.Context, name, machine, bootID string, keys []string, vault bool) error {
 	op := &ompb.AnnounceGateway{Name: name, Machine: machine, BootId: bootID, FeatureLevel: ompb.FeatureLevel,
-		EncryptionKeys: keys}
+		EncryptionKeys: keys, HasVault: vault}
 	_, err := c.submit(ctx, ompb.New(op))
 	return err
 }

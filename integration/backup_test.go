@@ -23,6 +23,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
 )
 
 const backupPassword = "mini.backup.password=correct-horse"
@@ -512,6 +513,9 @@ func TestRestoreNeedsTheKeysOfItsObjects(t *testing.T) {
 	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
 	admin.run("backup run --without-keys --new " + dir + "/usb")
 
+	admin.refuses("backup verify "+dir+"/usb", id)
+	admin.refuses("backup verify "+dir+"/usb -D "+namesake, id)
+	admin.run("backup verify "+dir+"/usb -D "+right, "can be restored")
 	restore := "backup restore " + dir + "/usb " + dir
 	admin.refuses(restore+"/none", id)
 	admin.refuses(restore+"/wrong -D "+namesake, id)
@@ -554,4 +558,32 @@ func TestRemovedKeyIsMissedWhileObjectsNeedIt(t *testing.T) {
 	check(t, s3.RemoveBucket(t.Context(), "docs"))
 	admin.run("backup wait")
 	admin.run("backup restore " + dir + "/usb --bucket docs -e " + store.endpoint + " -D " + key("old-key"))
+}
+
+func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
+	t.Parallel()
+	dir, vault := t.TempDir(), ssetest.Vault(t, false, "remote")
+	withVault := []string{"-D", "mini.s3g.kms.vault.address=" + vault.Address,
+		"-D", "mini.s3g.kms.vault.token.file=" + vault.TokenFile, "-D", "mini.s3g.kms.vault.mount=" + vault.Mount,
+		"-D", "mini.s3g.kms.vault.key.prefix=" + vault.Prefix}
+	store := startLocal(t, dir+"/old", withVault...)
+	s3, err := minio.New(strings.TrimPrefix(store.endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	check(t, err)
+	check(t, s3.MakeBucket(t.Context(), "docs", minio.MakeBucketOptions{}))
+	kms, err := encrypt.NewSSEKMS("remote", nil)
+	check(t, err)
+	_, err = s3.PutObject(t.Context(), "docs", "key", strings.NewReader("x"), 1,
+		minio.PutObjectOptions{ServerSideEncryption: kms})
+	check(t, err)
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
+	admin.run("backup run --without-keys --new " + dir + "/usb")
+	admin.run("backup restore " + dir + "/usb " + dir + "/new")
+
+	from := []string{"-D", backupPassword, "-D", "mini.backup.from=" + dir + "/usb"}
+	store = startLocal(t, dir+"/new", from...)
+	newOperator(t, "--om", store.om).refuses("backup wait", "does not use Vault")
+	check(t, store.interrupt())
+	store = startLocal(t, dir+"/new", append(from, withVault...)...)
+	newOperator(t, "--om", store.om).run("backup wait")
 }

@@ -14,7 +14,7 @@ func (s *Server) announce(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		// An error needs no handling, because om does not count on a gateway that it does not hear.
-		_ = s.store.AnnounceGateway(ctx, name, s.cfg.Machine, bootID, keys)
+		_ = s.store.AnnounceGateway(ctx, name, s.cfg.Machine, bootID, keys, s.cfg.KMS != nil)
 	}
 	send()
 	for range ticks.Every(ctx, probeEvery) {

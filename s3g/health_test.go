@@ -30,7 +30,7 @@ func (s *switchedStore) ListTargets(context.Context, client.BucketRef) ([]client
 	return nil, nil
 }
 
-func (s *switchedStore) AnnounceGateway(_ context.Context, _, _, _ string, _ []string) error {
+func (s *switchedStore) AnnounceGateway(_ context.Context, _, _, _ string, _ []string, _ bool) error {
 	return nil
 }
 

@@ -190,6 +190,10 @@ func checkKeys(ctx context.Context, c *client.Client) error {
 		key, err := backup.FindDataKey(ctx, c, func(key *ompb.DataKey) bool { return slices.Contains(ids, key.KeyId) })
 		if err != nil {
 			return err
+		} else if key.GetKeyId() == ompb.VaultKeyID {
+			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s does not use "+
+				"Vault, whose keys objects or their history need. Set mini.s3g.kms.vault.* as in the original store "+
+				"and restart the gateway, or delete and purge those objects", gateway.Name)
 		} else if key != nil {
 			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s lacks the "+
 				"encryption key %q, which objects or their history need. Add the key to OZONE_SSE_KEYS or to the key "+

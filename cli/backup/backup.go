@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -157,6 +158,7 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 		Use:   "verify <repository>",
 		Short: "Read a whole backup, and report damage",
 		Long: `Read and decrypt every file that the restore points of a backup need. It needs no running store.
+To try the encryption keys of the objects, the command unpacks the metadata in TMPDIR.
 
   ozone backup verify /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -174,6 +176,9 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
 			}
 			if len(v.Broken) == 0 {
+				if err := verifyKeys(cmd.Context(), s, at, v); err != nil {
+					return failed(err)
+				}
 				return s.Printf("%s can be restored; %s were read.\n",
 					english.Plural(len(v.Intact), "restore point", ""),
 					humanize.IBytes(v.Bytes))
@@ -184,6 +189,30 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 			return brokenPoints(v)
 		},
 	}
+}
+
+// verifyKeys tries the encryption keys as a restore does. All points of a chain have the same keys, so only the
+// objects of its last point are tried.
+func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.Verdict) error {
+	settings, err := s.Config()
+	if err != nil {
+		return err
+	}
+	for _, end := range v.ChainEnds() {
+		point, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: end.ShortName()})
+		if err != nil {
+			return err
+		}
+		missing, err := restore.MissingKeys(ctx, at, point, keyrings(point, settings))
+		if err != nil {
+			return fmt.Errorf("all files are intact, but the metadata could not be unpacked in TMPDIR: %w", err)
+		} else if len(missing) > 0 {
+			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but the restore point of %s lacks "+
+				"encryption keys that its objects need: %s. Name all keys with OZONE_SSE_KEYS or "+
+				"ozone.s3g.sse.key.file, here and for a restore", timeOf(end), strings.Join(missing, ", "))
+		}
+	}
+	return nil
 }
 
 // brokenPoints says what to do about them. A damaged pack may have the only copy of many intact objects.

@@ -14,7 +14,7 @@ const namesPerKey = 20
 
 // needKey notes which key of the gateways an object needs. One further name shows that there are more objects.
 func (p *pass) needKey(e *ompb.Encryption, name func() string) {
-	if key := e.DataKey(); key != nil && len(p.keyUsers[key.KeyId]) <= namesPerKey {
+	if key := e.DataKey(); key != nil && key.KeyId != ompb.VaultKeyID && len(p.keyUsers[key.KeyId]) <= namesPerKey {
 		p.keyUsers[key.KeyId] = append(p.keyUsers[key.KeyId], name())
 	}
 }

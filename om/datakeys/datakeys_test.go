@@ -41,7 +41,7 @@ func TestPagesHaveEachKeyOfTheGatewaysAndFitIntoMessages(t *testing.T) {
 		}
 		from = page.Next
 	}
-	if len(found) != 1 || found["ours"] != 2*each {
+	if len(found) != 2 || found[ompb.VaultKeyID] != each || found["ours"] != 2*each {
 		t.Errorf("the pages have these keys: %v, %v", found, tx.Err())
 	}
 }

@@ -228,11 +228,11 @@ func (x *GetBackupState) GetDataKeysFrom() *DataKeyPosition {
 	return nil
 }
 
-// DataKey is the key of one object, wrapped with a key of the gateways.
+// DataKey is the key of one object, wrapped with a key of the gateways or of Vault.
 type DataKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                // as in Encryption
-	KeyId         string                 `protobuf:"bytes,2,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"` // as in the key file
+	KeyId         string                 `protobuf:"bytes,2,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"` // as in the key file, or VaultKeyID
 	Context       string                 `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
 	Wrapped       []byte                 `protobuf:"bytes,4,opt,name=wrapped,proto3" json:"wrapped,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -8,11 +8,15 @@ import (
 // kmsPrefix begins the id of a key of the gateways in an object with aws:kms.
 const kmsPrefix = "arn:aws:kms:"
 
-// DataKey returns the data key if a key of the gateways has wrapped it. The result is nil without encryption, and if
-// the client or Vault has the key.
+// VaultKeyID stands for all keys in Vault. No id in a key file has a colon.
+const VaultKeyID = ":vault"
+
+// DataKey returns the wrapped data key. The result is nil without encryption, and if the client has the key.
 func (e *Encryption) DataKey() *DataKey {
-	static := strings.HasPrefix(e.GetKeyId(), kmsPrefix) && !bytes.HasPrefix(e.WrappedKey, []byte("vault:"))
-	if e.GetKind() != "SSE-S3" && !static {
+	if bytes.HasPrefix(e.GetWrappedKey(), []byte("vault:")) {
+		return &DataKey{Kind: e.Kind, KeyId: VaultKeyID}
+	}
+	if e.GetKind() != "SSE-S3" && !strings.HasPrefix(e.GetKeyId(), kmsPrefix) {
 		return nil
 	}
 	return &DataKey{Kind: e.Kind, KeyId: strings.TrimPrefix(e.KeyId, kmsPrefix), Context: e.Context,

@@ -323,6 +323,7 @@ type AnnounceGateway struct {
 	FeatureLevel   uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`      // of its release
 	Machine        string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                                     // its setting mini.machine.name
 	EncryptionKeys []string               `protobuf:"bytes,5,rep,name=encryption_keys,json=encryptionKeys,proto3" json:"encryption_keys,omitempty"` // the id and the checksum of each of its keys of server-side encryption
+	HasVault       bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                  // it is configured to use Vault
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -390,6 +391,13 @@ func (x *AnnounceGateway) GetEncryptionKeys() []string {
 		return x.EncryptionKeys
 	}
 	return nil
+}
+
+func (x *AnnounceGateway) GetHasVault() bool {
+	if x != nil {
+		return x.HasVault
+	}
+	return false
 }
 
 // Place is where an om keeps its metadata.
@@ -483,13 +491,14 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
 	"neighbours\x18\x03 \x03(\tR\n" +
 	"neighbours\x12\x18\n" +
-	"\areasons\x18\x04 \x03(\tR\areasons\"\xa6\x01\n" +
+	"\areasons\x18\x04 \x03(\tR\areasons\"\xc3\x01\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
 	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\x12\x18\n" +
 	"\amachine\x18\x04 \x01(\tR\amachine\x12'\n" +
-	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\"Y\n" +
+	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x12\x1b\n" +
+	"\thas_vault\x18\x06 \x01(\bR\bhasVault\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +
