@@ -2,6 +2,7 @@ package ombackup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,19 +38,22 @@ type Source interface {
 // before the call. led is false if no leader answers. Then there is no such guarantee.
 func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint64, led bool) {
 	var leader, followers []S
+	var unadopted uint64 // the index of recovered metadata that no datanode follows counts only if no other om leads
 	for _, om := range oms {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
 		cancel()
 		switch g := resp.GetGroup(); {
 		case err != nil || g.GetClusterId() == "":
+		case g.GetLeader() == g.GetId() && g.GetUnadopted():
+			leader, unadopted, led = append(leader, om), max(unadopted, g.GetApplied()), true
 		case g.GetLeader() == g.GetId():
 			leader, atLeast, led = append(leader, om), max(atLeast, g.GetApplied()), true
 		default:
 			followers = append(followers, om)
 		}
 	}
-	return append(followers, leader...), atLeast, led
+	return append(followers, leader...), cmp.Or(atLeast, unadopted), led
 }
 
 // Fetch copies a backup from om to dir and returns its path when it is verified and durable. The
