@@ -15,7 +15,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -67,9 +66,6 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	}
 	if whole && errors.Is(err, ozerr.BlockNotFound) {
 		o.s.compare.remember(what.GetContainer())
-		for _, local := range r.damaged { // the digest of the log does not show the damage
-			o.s.badBlock(&commonpb.BlockID{Container: log.Container, Local: local}, err)
-		}
 	}
 	if err == nil {
 		o.s.bad.repaired(what.GetContainer(), what.GetLocals())
@@ -100,7 +96,6 @@ type reconcile struct {
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
 	lost       []uint64        // listed by om, without good bytes at any source that answered
-	damaged    []uint64        // lost blocks whose remains the log has
 	unreadable map[uint64]bool // lost blocks of which the old log may have bytes that the new one lacks
 	retryable  error           // the first error that may not occur again
 }
@@ -228,7 +223,7 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 		switch {
 		case r.repair.WritesNewLog():
 			err = r.repair.Keep(ctx, w.Local)
-		case verify || r.wasMissing(w.Local):
+		case verify:
 			err = r.repair.Verify(ctx, w.Local)
 		}
 		if err == nil {
@@ -245,11 +240,31 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
 	case isLost(err):
-		return r.keepRemains(ctx, w, here)
+		return r.keepRemains(ctx, w.Local, here)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.retryable = cmp.Or(r.retryable, err)
+	return nil
+}
+
+// keepRemains records that a block cannot be fully repaired. If a new log is being written, the
+// remains of the block are copied from the old log.
+//
+// Invariant: a unit of a listed block that could be read here before a repair can be read after it.
+func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) error {
+	var err error
+	if here && r.repair.WritesNewLog() {
+		if err = r.repair.KeepDamaged(ctx, local); err != nil && !isUnreadable(err) {
+			return err
+		}
+	}
+	kept := here && err == nil
+	onlyLog := len(r.order.GetSources()) == 0 && !r.repair.Missing() // the bytes may be behind a damaged header
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lost = append(r.lost, local)
+	r.unreadable[local] = errors.Is(err, ozerr.DiskFailed) || (onlyLog && !kept)
 	return nil
 }
 

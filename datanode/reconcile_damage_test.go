@@ -53,49 +53,6 @@ func TestANewLogKeepsADamagedBlock(t *testing.T) {
 	}
 }
 
-// The two sources have lost one unit, and a third datanode copies the rest. Later the unit turns up.
-func TestACopyHasTheIntactUnitsOfADamagedBlock(t *testing.T) {
-	r, data := newRig(t, 3), blockData(1, 3<<20)
-	r.om.know(1, data)
-	for i := range 2 {
-		putBig(t, r.dn[i], 1, data)
-		r.closeContainer(i)
-		flip(t, r.cfg[i], data[1<<20:][:64])
-	}
-	missing := func(o *dnpb.ReconcileContainer) { o.Missing = []uint64{1} }
-	for range 2 {
-		if f := r.reconcile(2, missing, 0, 1); !slices.Equal(f.GetLost(), []uint64{1}) {
-			t.Fatalf("the repair does not report the block: %v", f)
-		}
-	}
-	if n := bytes.Count(r.logContent(2), data[:64]); n != 1 {
-		t.Errorf("the log has the beginning of the block %d times", n)
-	}
-	damaged := slices.Clone(data[1<<20:][:64])
-	damaged[0] ^= 1
-	flip(t, r.cfg[0], damaged)
-	flip(t, r.cfg[0], data[2<<20:][:64]) // only the copy has this unit now
-	if f := r.reconcile(2, missing, 0); f != nil {
-		t.Fatal(f)
-	}
-	r.check(2, map[uint64][]byte{1: data})
-}
-
-// After a crash, om repeats an order without knowing its first result.
-func TestARepeatedOrderReportsALostUnitAgain(t *testing.T) {
-	r, data := newRig(t, 2), blockData(1, 3<<20)
-	r.om.know(1, data)
-	putBig(t, r.dn[0], 1, data)
-	r.closeContainer(0)
-	flip(t, r.cfg[0], data[1<<20:][:64])
-	for i, verify := range []bool{false, false, true, true} {
-		f := r.reconcile(1, func(o *dnpb.ReconcileContainer) { o.Verify = verify }, 0)
-		if !slices.Equal(f.GetLost(), []uint64{1}) {
-			t.Fatalf("order %d does not report the block: %v", i, f)
-		}
-	}
-}
-
 func TestAFutileRepairWritesNothing(t *testing.T) {
 	r, data, _ := newLostUnitRig(t)
 	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Locals = []uint64{1} }, 1)

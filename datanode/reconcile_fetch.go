@@ -45,7 +45,7 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool) error {
 	}
 	replicas, shards := r.sources(here)
 	if len(replicas) > 0 {
-		src := r.readReplicas(w, replicas, 0)
+		src := r.readReplicas(w, replicas)
 		if done(r.put(ctx, src, &src.w.Block)) {
 			return best
 		}
@@ -118,7 +118,7 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	if err != nil {
 		return err
 	}
-	if (len(r.order.GetLocals()) > 0 || r.wasMissing(b.Local)) && b.Length > fetchStep {
+	if len(r.order.GetLocals()) > 0 && b.Length > fetchStep {
 		if err := r.rehearse(ctx, src, b.Length, sums); err != nil {
 			return err
 		}
@@ -184,7 +184,6 @@ type sourceReader struct {
 	r     *reconcile
 	src   client.Blocks
 	node  string
-	shard dnpb.Shard // if set, w describes the piece in this shard
 	w     wantedBlock
 	sums  []uint32 // of the whole block
 	first []byte   // its first bytes, which came with the checksums
@@ -238,7 +237,7 @@ func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.R
 		resp, data, err = s.src.Read(ctx, &dnpb.ReadRequest{
 			Block:  &commonpb.BlockID{Container: s.r.order.GetContainer(), Local: s.w.Local},
 			Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.r.order.GetToken(),
-			Node: s.node, Shard: uint32(s.shard), ProgressMs: client.ProgressMs(sourceTimeout), Background: true,
+			Node: s.node, ProgressMs: client.ProgressMs(sourceTimeout), Background: true,
 		}, buf[:len(buf):len(buf)])
 		return err
 	})

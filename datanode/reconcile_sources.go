@@ -48,10 +48,10 @@ type replicasReader struct {
 	damaged  bool            // a replica has had bad bytes
 }
 
-func (r *reconcile) readReplicas(w wantedBlock, nodes []*commonpb.Node, shard dnpb.Shard) *replicasReader {
+func (r *reconcile) readReplicas(w wantedBlock, nodes []*commonpb.Node) *replicasReader {
 	all := &replicasReader{r: r, w: w}
 	for _, n := range nodes {
-		all.replicas = append(all.replicas, &sourceReader{r: r, src: r.nodes.Node(n), node: n.GetId(), shard: shard})
+		all.replicas = append(all.replicas, &sourceReader{r: r, src: r.nodes.Node(n), node: n.GetId()})
 	}
 	return all
 }

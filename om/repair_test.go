@@ -96,21 +96,6 @@ func TestADeadDatanodeIsReplacedAndForgotten(t *testing.T) {
 	})
 }
 
-// An order whose result was lost in a crash may have left a copy with lost units, which its index does not show.
-func TestACopyIsVerifiedBeforeItJoins(t *testing.T) {
-	s, all, _, ids := redundantServer(t, 4)
-	members := containerInfo(t, s, ids[0]).Nodes
-	setNodeState(t, s, members[0], ompb.Decommissioning)
-	until(t, all, "everything is elsewhere", func() bool { return elsewhere(t, s, ids, members[0]) })
-	target := all[slices.IndexFunc(all, func(n *fakeNode) bool { return !slices.Contains(members, n.beat.Node.Id) })]
-	if !slices.ContainsFunc(target.taken, func(o *dnpb.Order) bool {
-		r := o.GetReconcileContainer()
-		return r.GetContainer() == ids[0] && r.Verify
-	}) {
-		t.Errorf("no order reads the bytes of the copy: %v", target.taken)
-	}
-}
-
 func TestDecommissionAndRecommission(t *testing.T) {
 	s, all, _, ids := redundantServer(t, 4)
 	leaver := containerInfo(t, s, ids[0]).Nodes[0]

@@ -1,20 +1,14 @@
 package standalone
 
 import (
-	"bytes"
 	"errors"
-	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/om/check"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // startWithVictim starts a store that repairs at once. Each datanode gets one log, for the object "victim".
@@ -95,69 +89,4 @@ func TestAnIncompleteCheckDoesNotResumeDeletions(t *testing.T) {
 			t.Fatalf("without a datanode, the check finds %v", r)
 		}
 	}
-}
-
-// After a crash, a datanode cannot tell damage to its last record from an interrupted write. But om knows the block.
-func TestDamageToTheLastRecordBeforeACrashIsAnError(t *testing.T) {
-	t.Parallel()
-	body := randomBody(1, 1000)
-	c, _ := startWithVictim(t, 1, "none", body)
-	path, payload := logWith(t, c.DataDir(), body)
-	err := errors.Join(c.Close(), os.Remove(strings.TrimSuffix(path, ".log")+".idx"),
-		os.Truncate(path, payload+int64(len(body))), flipBit(path, format.FileHeaderSize+8))
-	if err != nil {
-		t.Fatal(err)
-	}
-	c = start(t, Options{DataDir: c.DataDir()})
-	resp, err := http.Get(c.Endpoint() + "/bucket/victim")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode < http.StatusInternalServerError {
-		t.Errorf("the object gets %s", resp.Status)
-	}
-	wantFinding(t, runCheck(t, c, client.CheckOptions{}), check.KindLostBlocks, "victim")
-}
-
-// One unit of a container's only block is damaged beyond repair. The other units move off a datanode that leaves.
-func TestDecommissionWithALostUnit(t *testing.T) {
-	for scheme, holders := range map[string]int{"none": 1, "rs-2-1-1024k": 3} {
-		t.Run(scheme, func(t *testing.T) {
-			t.Parallel()
-			body := randomBody(1, 2<<20+77)
-			c, logs := startWithVictim(t, holders, scheme, body)
-			intact := body[2*format.Unit:][:format.Unit]
-			path, _ := logWith(t, c.DataDir(), intact)
-			leaving := filepath.Dir(filepath.Dir(path))
-			id, err := os.ReadFile(filepath.Join(leaving, "datanode.id"))
-			if err := errors.Join(err, c.Close()); err != nil {
-				t.Fatal(err)
-			}
-			for _, path := range logs {
-				flipUnits(t, path, 1)
-			}
-			larger := c.opts
-			larger.Datanodes++
-			c = start(t, larger)
-			decommission(t, c, strings.TrimSpace(string(id)))
-			moved, _ := os.ReadFile(strings.Replace(path, leaving, filepath.Join(c.DataDir(), datanodeName(holders+1)), 1))
-			if !bytes.Contains(moved, intact) {
-				t.Error("the new datanode lacks an intact unit")
-			}
-			wantFinding(t, runCheck(t, c, client.CheckOptions{ReadData: true}), check.KindLostBlocks, "victim")
-		})
-	}
-}
-
-func decommission(t *testing.T, c *Cluster, node string) {
-	t.Helper()
-	if err := c.Client().SetNodeState(t.Context(), node, string(ompb.Decommissioning), time.Time{}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the datanode is decommissioned", func() bool {
-		resp, _ := c.om.Submit(t.Context(), ompb.New(&ompb.ListNodes{}))
-		return slices.ContainsFunc(resp.GetNodes().GetNodes(),
-			func(n *ompb.NodeInfo) bool { return n.State() == ompb.Decommissioned })
-	})
 }

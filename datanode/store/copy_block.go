@@ -36,14 +36,6 @@ func summing(read func(off uint64, n int) ([]byte, error)) reader {
 	}
 }
 
-// withSums returns a reader of a block whose units keep the checksums in sums, whatever bytes read provides.
-func withSums(b Block, sums []uint32, read func(dst []byte, off uint64) error) reader {
-	buf := make([]byte, min(copyStep, b.Length))
-	return func(off uint64, n int) ([]byte, []uint32, error) {
-		return buf[:n], sums[off/format.Unit:][:(n+format.Unit-1)/format.Unit], read(buf[:n], off)
-	}
-}
-
 // importBlock stores a block from another log or datanode, in place of the current one. With hasCRC, it
 // verifies its checksums against b. It returns before the block is durable and visible. A block
 // that is deleted here stays deleted, which is not an error.
@@ -202,11 +194,13 @@ func (c *container) copyBlock(ctx context.Context, from *container, r row, read 
 	if err != nil {
 		return from.readError(err)
 	}
+	buf := make([]byte, min(copyStep, m.Length))
 	b := Block{r.local, uint64(r.length), r.crc}
-	return c.importBlock(ctx, b, true, withSums(b, m.Sums, func(dst []byte, off uint64) error {
-		if err := cmp.Or(throttle(ctx, len(dst)), from.disk.giveWay(ctx)); err != nil {
-			return err
+	return c.importBlock(ctx, b, true, func(off uint64, n int) ([]byte, []uint32, error) {
+		if err := cmp.Or(throttle(ctx, n), from.disk.giveWay(ctx)); err != nil {
+			return nil, nil, err
 		}
-		return from.disk.do(ctx, func() error { return read(m, off, dst) })
-	}))
+		sums := m.Sums[off/format.Unit:][:(n+format.Unit-1)/format.Unit]
+		return buf[:n], sums, from.disk.do(ctx, func() error { return read(m, off, buf[:n]) })
+	})
 }

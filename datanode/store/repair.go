@@ -154,13 +154,6 @@ func (r *Repair) Put(ctx context.Context, b Block, read func(off uint64, n int) 
 	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, true, summing(read)) })
 }
 
-// PutDamaged is like Put, for a block or a piece with lost units. It stores sums, the original checksums of the units,
-// so that readers recognize the lost ones.
-func (r *Repair) PutDamaged(ctx context.Context, b Block, sums []uint32,
-	read func(dst []byte, off uint64) error) error {
-	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, true, withSums(b, sums, read)) })
-}
-
 // PutPiece is like Put, for a piece that read computes from verified bytes. Its checksum is not known before.
 func (r *Repair) PutPiece(ctx context.Context, local, length uint64, read func(n int) ([]byte, error)) error {
 	failpoint.Hit("dn/piece-mid")

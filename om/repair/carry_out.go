@@ -90,8 +90,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 		Container: s.container,
 		Shard:     uint32(s.subject().id),
 		Locals:    s.locals,
-		Verify:    s.locals != nil || s.adds(), // an earlier order may have left blocks with lost units there
-		Missing:   m.missing.of(s.container),
+		Verify:    s.locals != nil,
 	}
 	for _, from := range s.sources {
 		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.shard))

@@ -135,13 +135,10 @@ func (m *Manager) LoadMissing(tx *table.Txn) {
 }
 
 // has reports whether blocks of the container are known to be missing.
-func (x *missingIndex) has(container uint64) bool { return len(x.of(container)) > 0 }
-
-// of returns the missing blocks of a container, in order. The caller must not change the list.
-func (x *missingIndex) of(container uint64) []uint64 {
+func (x *missingIndex) has(container uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.blocks[container]
+	return len(x.blocks[container]) > 0
 }
 
 // version returns a number that differs after each change.

@@ -216,7 +216,7 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	case r.tasks[p] != t:
 	case lost && t.adds() && !t.balance && !t.converts:
 		// The new replica holds every block that living nodes have, so it is no worse than the one it
-		// replaces. No surplus replica is deleted while blocks are missing.
+		// replaces. It is not sound, so no other replica is removed because of it.
 		r.log.Error().Uint64("container", p.container).Str("node", p.node).Str("reason", f.GetReason()).
 			Msg("could not copy all blocks: no living datanode has the missing ones")
 		t.done, t.lacks = true, true

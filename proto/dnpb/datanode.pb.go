@@ -2124,9 +2124,7 @@ type ReconcileContainer struct {
 	Verify    bool                   `protobuf:"varint,5,opt,name=verify,proto3" json:"verify,omitempty"`        // read every byte, and not only the index
 	Shard     uint32                 `protobuf:"varint,6,opt,name=shard,proto3" json:"shard,omitempty"`          // as in WriteRequest
 	// What each of the sources has; none: replicas.
-	SourceShards []uint32 `protobuf:"varint,7,rep,packed,name=source_shards,json=sourceShards,proto3" json:"source_shards,omitempty"`
-	// Blocks that no source had completely in an earlier repair, in order. Their bytes are read even without verify.
-	Missing       []uint64 `protobuf:"varint,8,rep,packed,name=missing,proto3" json:"missing,omitempty"`
+	SourceShards  []uint32 `protobuf:"varint,7,rep,packed,name=source_shards,json=sourceShards,proto3" json:"source_shards,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2206,13 +2204,6 @@ func (x *ReconcileContainer) GetShard() uint32 {
 func (x *ReconcileContainer) GetSourceShards() []uint32 {
 	if x != nil {
 		return x.SourceShards
-	}
-	return nil
-}
-
-func (x *ReconcileContainer) GetMissing() []uint64 {
-	if x != nil {
-		return x.Missing
 	}
 	return nil
 }
@@ -2544,7 +2535,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x0fclose_container\x18\x03 \x01(\v2\x1e.ozone.datanode.CloseContainerH\x00R\x0ecloseContainer\x12U\n" +
 	"\x13reconcile_container\x18\x04 \x01(\v2\".ozone.datanode.ReconcileContainerH\x00R\x12reconcileContainer\x12L\n" +
 	"\x10delete_container\x18\x05 \x01(\v2\x1f.ozone.datanode.DeleteContainerH\x00R\x0fdeleteContainerB\x06\n" +
-	"\x04what\"\xfb\x01\n" +
+	"\x04what\"\xe1\x01\n" +
 	"\x12ReconcileContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12,\n" +
 	"\asources\x18\x02 \x03(\v2\x12.ozone.common.NodeR\asources\x12\x14\n" +
@@ -2552,8 +2543,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x06locals\x18\x04 \x03(\x04R\x06locals\x12\x16\n" +
 	"\x06verify\x18\x05 \x01(\bR\x06verify\x12\x14\n" +
 	"\x05shard\x18\x06 \x01(\rR\x05shard\x12#\n" +
-	"\rsource_shards\x18\a \x03(\rR\fsourceShards\x12\x18\n" +
-	"\amissing\x18\b \x03(\x04R\amissing\"E\n" +
+	"\rsource_shards\x18\a \x03(\rR\fsourceShards\"E\n" +
 	"\x0fDeleteContainer\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\"=\n" +

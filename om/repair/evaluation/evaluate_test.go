@@ -228,16 +228,3 @@ func TestEvaluate(t *testing.T) {
 		})
 	}
 }
-
-// The members are copies of a damaged replica. A datanode that returns may have the only intact bytes.
-func TestNoReplicaIsDeletedWhileBlocksAreMissing(t *testing.T) {
-	c := Container{Info: &ompb.ContainerInfo{State: dnpb.ContainerState_CLOSED}, Factor: 3, Listed: true, Settled: true}
-	for _, replica := range []string{"a closed", "b closed", "c closed", "d closed extra"} {
-		c.Replicas = append(c.Replicas, parse(t, replica))
-	}
-	for lacks, want := range map[bool]string{false: "[delete d]", true: "[]"} {
-		if c.Lacks = lacks; fmt.Sprint(Evaluate(c).Actions) != want {
-			t.Errorf("with missing blocks: %v, the actions are %v", lacks, Evaluate(c).Actions)
-		}
-	}
-}

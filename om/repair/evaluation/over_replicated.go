@@ -41,7 +41,7 @@ func (j *evaluator) tidy() {
 // removeSurplus deletes replicas on nodes that are not members, if the members certainly hold all of
 // their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
 func (j *evaluator) removeSurplus() {
-	if j.Info.Preserved || (j.Lacks && j.Listed) { // equal digests do not show who has the lost units of a block
+	if j.Info.Preserved {
 		return
 	}
 	for _, r := range j.others {
