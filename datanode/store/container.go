@@ -34,6 +34,7 @@ type container struct {
 	appendLock  chan struct{} // capacity 1
 	scratch     []byte        // for encoding records; guarded by appendLock
 	rebuildLock chan struct{} // capacity 1; held during a repair or a compaction
+	logPath     string        // where the next start looks for the log
 	building    bool          // a new log that is not a replica yet
 	sizeStale   atomic.Bool   // allocated may be out of date
 	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
@@ -89,6 +90,7 @@ type commit struct {
 func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container {
 	c := &container{
 		id: h.Container, name: logOf(h), disk: d, file: f, opt: &s.opt, clock: s.clock,
+		logPath:      fileName(d, logOf(h), ".log"),
 		appendLock:   make(chan struct{}, 1),
 		rebuildLock:  make(chan struct{}, 1),
 		pending:      map[uint64]*pending{},

@@ -17,11 +17,11 @@ var errDeleted = errors.New("another program has deleted or replaced its file; i
 // lostName reports whether another program has deleted or replaced the log. A lookup that fails says nothing about
 // that, and is left to the checks of the disk.
 func (c *container) lostName() bool {
-	suffix := ".log"
+	path := c.logPath
 	if c.isBuilding() {
-		suffix = ".new"
+		path = fileName(c.disk, c.name, ".new")
 	}
-	has, err := c.file.HasName(fileName(c.disk, c.name, suffix))
+	has, err := c.file.HasName(path)
 	return err == nil && !has && !c.retiring.Load() && !c.isStopped() // in the order in which a log is retired
 }
 

@@ -7,6 +7,8 @@ import (
 	"path"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/fileid"
 )
 
 // Disk is the operating system's file system.
@@ -88,14 +90,21 @@ func (Disk) Usage(dir string) (Usage, error) {
 		Device: uint64(file.Dev)}, nil
 }
 
-type diskFile struct{ *os.File }
+type diskFile struct {
+	*os.File
+	id fileid.ID
+}
 
 func openFile(name string, flag int) (File, error) {
 	f, err := open(path.Clean(name), flag)
 	if err != nil {
 		return nil, err
 	}
-	return diskFile{f}, nil
+	id, err := fileid.Of(f)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return diskFile{f, id}, nil
 }
 
 // control runs f on the descriptor, which stays open until f returns. It repeats f if a signal
@@ -129,21 +138,12 @@ func (d diskFile) Size() (int64, error) {
 }
 
 // HasName implements File by comparing the devices and the inodes.
-func (d diskFile) HasName(name string) (same bool, err error) {
-	err = d.control("stat", func(fd int) (err error) {
-		same, err = sameFile(fd, name)
-		return err
-	})
+func (d diskFile) HasName(name string) (bool, error) {
+	named, err := fileid.Lookup(name)
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) {
 		return false, nil
 	}
-	return same, err
-}
-
-func sameFileByStat(fd int, name string) (bool, error) {
-	var own, named unix.Stat_t
-	err := errors.Join(unix.Fstat(fd, &own), unix.Stat(name, &named))
-	return own.Dev == named.Dev && own.Ino == named.Ino, err
+	return named == d.id, err
 }
 
 // Allocated implements File with fstat(2), which counts in units of 512 bytes.

@@ -16,7 +16,7 @@ import (
 func open(name string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(name, flag, 0o640)
 	if err == nil {
-		_ = diskFile{f}.control("fcntl", func(fd int) error {
+		_ = diskFile{File: f}.control("fcntl", func(fd int) error {
 			flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
 			if err == nil {
 				_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags|unix.O_NOATIME)
@@ -25,16 +25,6 @@ func open(name string, flag int) (*os.File, error) {
 		})
 	}
 	return f, err
-}
-
-// sameFile uses statx(2), which can leave out the timestamps; see Size. Old kernels and some sandboxes refuse statx.
-func sameFile(fd int, name string) (bool, error) {
-	var own, named unix.Statx_t
-	if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_INO, &own) != nil ||
-		unix.Statx(unix.AT_FDCWD, name, 0, unix.STATX_INO, &named) != nil {
-		return sameFileByStat(fd, name)
-	}
-	return own.Dev_major == named.Dev_major && own.Dev_minor == named.Dev_minor && own.Ino == named.Ino, nil
 }
 
 func (d diskFile) ReadCached(p []byte, off int64) (n int, err error) {

@@ -19,7 +19,7 @@ func TestAccessTimes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer shared.Close()
-	for name, file := range map[string]diskFile{"created": f.(diskFile), "reopened": {shared}} {
+	for name, file := range map[string]diskFile{"created": f.(diskFile), "reopened": {File: shared}} {
 		err := file.control("fcntl", func(fd int) error {
 			flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
 			if flags&unix.O_NOATIME == 0 {

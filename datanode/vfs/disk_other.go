@@ -9,8 +9,6 @@ import (
 
 func open(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, 0o640) }
 
-func sameFile(fd int, name string) (bool, error) { return sameFileByStat(fd, name) }
-
 // ReadCached implements File.
 func (diskFile) ReadCached([]byte, int64) (int, error) { return 0, ErrNotCached }
 

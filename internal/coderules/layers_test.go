@@ -27,6 +27,7 @@ var layers = [][]string{
 // includes the packages below it. Unless direct is set, indirect imports count too.
 type rule struct {
 	from, to []string
+	except   string
 	direct   bool
 	why      string
 }
@@ -50,8 +51,10 @@ var rules = []rule{
 	{from: []string{"s3g/buckets"}, to: []string{"s3g/objects", "s3g/console/..."}, why: "objects are in buckets"},
 	{from: []string{"s3g/objects"}, to: []string{"s3g/history", "s3g/console/..."},
 		direct: true, why: "GET and PUT need no optional parts"},
-	{from: []string{"internal/conf", "datanode/vfs", "s3g/s3err", "internal/version", "internal/system/dirlock", "internal/crc32c"}, to: []string{"..."},
+	{from: []string{"internal/conf", "internal/system/fileid", "s3g/s3err", "internal/version", "internal/system/dirlock", "internal/crc32c"}, to: []string{"..."},
 		why: "the lowest packages import nothing of ours"},
+	{from: []string{"datanode/vfs"}, to: []string{"..."}, except: "internal/system/fileid",
+		why: "the file system needs only system calls"},
 	{from: []string{"s3g/sigv4", "s3g/s3xml"}, to: []string{"client/...", "internal/...", "proto/...", "s3g/payload/..."},
 		why: "parsers of S3's formats know only its errors"},
 }
@@ -163,7 +166,7 @@ func TestImportRules(t *testing.T) {
 			}
 			for _, dep := range reached {
 				// A test helper may import the package in whose folder it is.
-				if named(dep, r.to) && !under(pkg, []string{dep}) {
+				if named(dep, r.to) && dep != r.except && !under(pkg, []string{dep}) {
 					t.Errorf("%s must not reach %s: %s", pkg, dep, r.why)
 				}
 			}

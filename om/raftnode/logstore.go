@@ -21,6 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/fileid"
 )
 
 // ErrCorruptLog means that the checksum of a log record does not match. Such a node must not
@@ -65,7 +66,7 @@ func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, er
 		if err := checkNoLaterSegment(dir, meta); err != nil {
 			return err
 		}
-		if files.list, err = identify(filepath.Join(dir, metadb.FileName)); err != nil {
+		if files.list, err = fileid.Lookup(filepath.Join(dir, metadb.FileName)); err != nil {
 			return err
 		}
 		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segmentSize),

@@ -162,3 +162,27 @@ func TestNoWriteSucceedsInAReplacedLog(t *testing.T) {
 		t.Errorf("the write returned %v, and reported %v", err, fatal)
 	}
 }
+
+func TestReplacedListOfSegmentsLosesNoEntry(t *testing.T) {
+	dir, data := testenv.FastTempDir(t), make([]byte, smallSegment/4)
+	s, store := testLog(t, dir, smallSegment)
+	store(10, data)
+	list := filepath.Join(dir, "wal-meta.db")
+	content, err := os.ReadFile(list)
+	if err := errors.Join(err, os.Remove(list), os.WriteFile(list, content, 0o600), s.DeleteRange(1, 9)); err != nil {
+		t.Fatal(err)
+	}
+	s.fatal = func(error) {}
+	acknowledged := uint64(10)
+	for acknowledged < 30 && s.StoreLog(&raft.Log{Index: acknowledged + 1, Data: data}) == nil {
+		acknowledged++
+	}
+	if err := s.close(); err != nil {
+		t.Fatal(err)
+	}
+	s, store = testLog(t, dir, smallSegment)
+	if last, err := s.LastIndex(); err != nil || last != acknowledged {
+		t.Errorf("the log ends at entry %d instead of %d: %v", last, acknowledged, err)
+	}
+	store(1, data)
+}

@@ -15,20 +15,42 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/rs/zerolog"
-	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/fileid"
 )
 
 // segmentFiles is the file system for raft-wal. Its writable files are of type segmentFile.
 type segmentFiles struct {
 	types.VFS
-	list fileID // of raft-wal's list of segments, by which the log's own directory is recognized
+	list fileid.ID // of raft-wal's list of segments, by which the log's own directory is recognized
 	log  *zerolog.Logger
+}
+
+// checkList fails if dir has another list of segments than the open one. No file may then be created or deleted in dir.
+// A missing list is no error here, because the check and the next start report that damage.
+func (s *segmentFiles) checkList(dir string) (present bool, err error) {
+	list, err := fileid.Lookup(filepath.Join(dir, metadb.FileName))
+	if err == nil && list != s.list {
+		return true, fmt.Errorf("%s was replaced while it was in use, perhaps because its disk was mounted late. "+
+			"Start again to use what is there", dir)
+	}
+	return err == nil, nil
+}
+
+// Delete implements types.VFS.
+func (s *segmentFiles) Delete(dir, name string) error {
+	if _, err := s.checkList(dir); err != nil {
+		return err
+	}
+	return s.VFS.Delete(dir, name)
 }
 
 // Create implements types.VFS.
 func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	if _, err := s.checkList(dir); err != nil {
+		return nil, err
+	}
 	file, err := s.VFS.Create(dir, name, size)
 	if err != nil {
 		return nil, err
@@ -46,7 +68,7 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 }
 
 func (s *segmentFiles) wrap(file types.WritableFile, path string) (types.WritableFile, error) {
-	id, err := identify(path)
+	id, err := fileid.Lookup(path)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("look up %s: %w", path, err), file.Close())
 	}
@@ -60,7 +82,7 @@ type segmentFile struct {
 
 	files *segmentFiles
 	path  string
-	id    fileID
+	id    fileid.ID
 }
 
 // ReadAt implements io.ReaderAt.
@@ -76,17 +98,12 @@ func (f *segmentFile) Sync() error {
 	if err := f.WritableFile.Sync(); err != nil {
 		return err
 	}
-	dir := filepath.Dir(f.path)
-	switch list, err := identify(filepath.Join(dir, metadb.FileName)); {
-	case err != nil:
-		return nil // the check and the next start report a missing list as damage
-	case list != f.files.list:
-		return fmt.Errorf("%s was replaced while it was in use, perhaps because its disk was mounted late. "+
-			"Start again to use what is there", dir)
-	}
-	id, err := identify(f.path)
+	id, err := fileid.Lookup(f.path)
 	if lost := errors.Is(err, fs.ErrNotExist) || (err == nil && id != f.id); !lost {
 		return nil
+	}
+	if present, err := f.files.checkList(filepath.Dir(f.path)); err != nil || !present {
+		return err
 	}
 	f.files.log.Warn().Str("file", f.path).Msg("a file of the raft log was deleted or replaced, and is written again")
 	return f.restore()
@@ -101,7 +118,7 @@ func (f *segmentFile) restore() error {
 	if err := atomicfile.ReplaceFile(f.path, content, atomicfile.Sync); err != nil {
 		return err
 	}
-	id, err := identify(f.path)
+	id, err := fileid.Lookup(f.path)
 	if err != nil {
 		return err
 	}
@@ -114,13 +131,4 @@ func (f *segmentFile) restore() error {
 	lost := f.WritableFile
 	f.WritableFile, f.id = restored, id
 	return lost.Close()
-}
-
-// fileID identifies a file as long as the file is open.
-type fileID struct{ device, inode uint64 }
-
-func identifyByStat(path string) (fileID, error) {
-	var info unix.Stat_t
-	err := unix.Stat(path, &info)
-	return fileID{uint64(info.Dev), info.Ino}, err
 }

@@ -1,5 +1,0 @@
-//go:build !linux
-
-package raftnode
-
-func identify(path string) (fileID, error) { return identifyByStat(path) }
