@@ -3,23 +3,31 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // searchRest is how many times as long as a search for missing keys has taken the Service waits before repeating it.
 const searchRest = 9
 
-// lastSearchTimeout is how long a stop waits for the first search for missing keys.
+// lastSearchTimeout is how long a stop waits for a search for missing keys.
 const lastSearchTimeout = 5 * time.Second
 
-var errKeysUntried = errors.New("the final restore point was made, but it is unknown whether the backup has the " +
-	`encryption keys of all objects: run "ozone backup verify"`)
+// announceWithin is the time within which a running gateway announces its keys to om.
+const announceWithin = 5 * time.Second
+
+// lateUploads is for how long after its last announcement a stopping gateway is expected to complete uploads.
+const lateUploads = 2 * time.Minute
+
+// errAfterFinalPoint begins each error of a stop that has made its restore point.
+var errAfterFinalPoint = errors.New("the final restore point was made")
 
 // Keyring has keys of server-side encryption. See sse.Keyring.
 type Keyring interface {
@@ -78,56 +86,90 @@ func (s Store) TryKeys(ctx context.Context) error {
 		"need: give the key to all gateways and restart them, or delete and purge those objects", key.KeyId)
 }
 
-// keySearch is what the Service knows of missing encryption keys.
+// lastFurtherKey returns when a gateway has last announced a key that the backup does not get, or the zero time.
+// asked is when om was asked for the state.
+func (s Store) lastFurtherKey(state *ompb.BackupState, asked time.Time) (last time.Time) {
+	for key, age := range state.KeyAgesNs {
+		if at := asked.Add(-time.Duration(age)); at.After(last) && !slices.Contains(s.Keyring.Fingerprints(), key) {
+			last = at
+		}
+	}
+	return last
+}
+
+// furtherKeyStays reports whether a gateway announces, during the call, a key that the backup does not get.
+func (s Store) furtherKeyStays(ctx context.Context) bool {
+	for began := time.Now(); ; {
+		asked := time.Now()
+		state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
+		if err != nil {
+			return false
+		}
+		last := s.lastFurtherKey(state, asked)
+		if !last.Before(began) {
+			return true
+		}
+		if asked.Sub(last) > announceWithin || !ticks.Sleep(ctx, time.Second/4) {
+			return false
+		}
+	}
+}
+
+// keySearch is the result of the last call of TryKeys.
 type keySearch struct {
-	passed  chain     // for which TryKeys has last succeeded
-	suspect bool      // since then, a gateway has had a further key, or an object has needed one
-	missing error     // what TryKeys has last found
-	next    time.Time // until then, that result stands
+	passed  time.Time // when the search began; zero unless it has succeeded
+	chain   chain     // for which the search has succeeded
+	missing error     // what the search has found
+	next    time.Time // until then, that finding stands
+}
+
+// searchHolds reports whether the last search has succeeded, and no gateway has had a further key since.
+func (s *Service) searchHolds(state *ompb.BackupState) bool {
+	return s.keys.passed.After(s.store.lastFurtherKey(state, time.Now()).Add(lateUploads))
 }
 
 // checkKeys fails if a restore may lack an encryption key. The keys of all objects are tried once for each base, which
-// has read all rows anyway, and after a gateway has had a further key. A stop repeats the search only on suspicion.
-func (s *Service) checkKeys(ctx context.Context, w *Writer) error {
-	if w.stopped && !s.keys.suspect {
-		if err := s.finishFirstSearch(ctx); !errors.Is(err, ozerr.InvalidArgument) {
-			return err
-		}
-	}
+// has read all rows anyway, and after a gateway has had a further key. They are also tried after an election, because
+// the new leader does not know which gateways have run.
+func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
 		return err
 	}
 	if err := s.store.compareKeysWith(state.Gateways); err != nil {
-		if s.keys.suspect = true; w.stopped {
-			return nil // the gateway with the further key continues the backup
-		}
+		s.keys.passed = time.Time{}
 		return err
 	}
-	if (s.keys.passed == w.last.chain && !s.keys.suspect) || time.Now().Before(s.keys.next) {
+	sameLeader := time.Since(s.keys.passed) < time.Duration(state.LeadingNs)
+	if (s.keys.chain == current && sameLeader && s.searchHolds(state)) || time.Now().Before(s.keys.next) {
 		return s.keys.missing
 	}
 	began := time.Now()
 	switch err = s.store.TryKeys(ctx); {
 	case err == nil:
-		s.keys = keySearch{passed: w.last.chain}
+		s.keys = keySearch{passed: began, chain: current}
 	case errors.Is(err, ozerr.InvalidArgument):
-		s.keys = keySearch{suspect: true, missing: err, next: time.Now().Add(searchRest * time.Since(began))}
+		s.keys = keySearch{missing: err, next: time.Now().Add(searchRest * time.Since(began))}
 		s.note(func() { s.complete = time.Time{} })
 	}
 	return err
 }
 
-// finishFirstSearch tries the keys of all objects during a stop, unless a search has succeeded since the start.
-func (s *Service) finishFirstSearch(ctx context.Context) error {
-	if s.keys.passed != (chain{}) {
+// checkKeysAtStop fails if the final restore point may lack an encryption key, unless a gateway with a further key
+// continues the backup. A stop has little time, so neither a base nor an election causes a search.
+func (s *Service) checkKeysAtStop(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, lastSearchTimeout)
+	defer cancel()
+	state, err := s.store.Client.BackupState(limited, &ompb.GetBackupState{})
+	if err == nil && !s.searchHolds(state) {
+		err = s.store.TryKeys(limited)
+	}
+	if err == nil || s.store.furtherKeyStays(ctx) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lastSearchTimeout)
-	defer cancel()
-	err := s.store.TryKeys(ctx)
-	if err != nil && !errors.Is(err, ozerr.InvalidArgument) {
-		return errors.Join(errKeysUntried, err)
+	if errors.Is(err, ozerr.InvalidArgument) {
+		return fmt.Errorf("%w, but a restore would refuse it: %w", errAfterFinalPoint, err)
 	}
-	return err
+	return fmt.Errorf("%w, but it is unknown whether the backup has the encryption keys of all objects, "+
+		`so run "ozone backup verify": %w`, errAfterFinalPoint, err)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -152,6 +153,10 @@ type fixture struct {
 	dataKeys           []*ompb.DataKey
 	recovery           uint64
 	abandoned          uint64 // a block that has other content than restoreBlock expects
+
+	announced   safety.Gateways
+	elected     time.Time
+	searchError error // of each request for data keys
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -195,10 +200,16 @@ func (f *fixture) Read(_ context.Context, req *dnpb.ReadRequest, buf []byte) (*d
 
 func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Response, err error) {
 	switch resp = new(ompb.Response); {
+	case req.GetGetBackupState().GetDataKeysFrom() != nil && f.searchError != nil:
+		return nil, f.searchError
 	case req.GetGetBackupState() != nil:
+		for _, gateway := range f.gateways {
+			f.announced.Announce(gateway)
+		}
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
 			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery,
-			DataKeys: &ompb.DataKeyPage{Keys: f.dataKeys}}}
+			DataKeys: &ompb.DataKeyPage{Keys: f.dataKeys}, KeyAgesNs: f.announced.KeyAges(),
+			LeadingNs: int64(time.Since(f.elected))}}
 	case req.GetGetGroup() != nil:
 		resp.Result = &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "c", Applied: f.index}}
 	case req.GetListContainerBlocks() != nil:

@@ -120,7 +120,7 @@ func (s *Service) Shutdown() error {
 		return s.Close()
 	}
 	err := <-s.finished
-	if err != nil && !errors.Is(err, errKeysUntried) {
+	if err != nil && !errors.Is(err, errAfterFinalPoint) {
 		err = fmt.Errorf("the final restore point has failed, so the backup may lack the last changes: %w",
 			cmp.Or(ctx.Err(), err))
 	}
@@ -243,7 +243,13 @@ func (s *Service) step(ctx, regular context.Context) error {
 
 // noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
 func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
-	if err := s.checkKeys(ctx, w); err != nil {
+	var err error
+	if w.stopped {
+		err = s.checkKeysAtStop(ctx)
+	} else {
+		err = s.checkKeys(ctx, w.last.chain)
+	}
+	if err != nil {
 		return err
 	}
 	s.note(func() { s.complete = began })

@@ -157,6 +157,10 @@ func (k keyring) Try(_, id, _ string, _ []byte) (string, bool) {
 }
 
 func TestKeyOfADeadGatewayIsMissingOnlyIfObjectsNeedIt(t *testing.T) {
+	synctest.Test(t, keyOfADeadGateway)
+}
+
+func keyOfADeadGateway(t *testing.T) {
 	for used, needed := range map[string]bool{"new": true, "k1": false} {
 		f := newFixture(t)
 		f.store.Keyring = keyring{"k1:1"}
@@ -168,6 +172,7 @@ func TestKeyOfADeadGatewayIsMissingOnlyIfObjectsNeedIt(t *testing.T) {
 		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
 		must(t, f.stop(s)) // the other gateway would continue the backup
 		f.gateways = nil
+		time.Sleep(time.Second)
 		restarted := f.service().step(t.Context(), t.Context())
 		for _, err := range []error{s.step(t.Context(), t.Context()), f.stop(s), restarted} {
 			if (err != nil) != needed {
@@ -185,4 +190,47 @@ func TestStopBeforeTheFirstSearchTriesTheKeys(t *testing.T) {
 	must(t, f.stop(f.service()))
 	f.store.Keyring = keyring{"k2:2"}
 	wantError(t, f.stop(f.service()), ozerr.InvalidArgument)
+}
+
+// searchedService returns a Service that has tried all keys. Afterwards, an object needs a key that the Service lacks.
+func searchedService(t *testing.T) (*fixture, *Service) {
+	f := newFixture(t)
+	f.store.Keyring = keyring{"k1:1"}
+	must(t, f.step(1))
+	s := f.service()
+	must(t, s.step(t.Context(), t.Context()))
+	f.dataKeys = []*ompb.DataKey{{KeyId: "k2"}}
+	return f, s
+}
+
+func TestKeyOfAGatewayThatRanBetweenTwoRoundsIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, s := searchedService(t)
+		f.announced.Announce(&ompb.AnnounceGateway{EncryptionKeys: []string{"k2:2", "k1:1"}})
+		time.Sleep(time.Second)
+		wantError(t, f.stop(s), ozerr.InvalidArgument)
+		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
+	})
+}
+
+func TestKeysAreTriedAgainAfterAnElection(t *testing.T) {
+	f, s := searchedService(t)
+	must(t, s.step(t.Context(), t.Context())) // nothing calls for a search yet
+	f.elected = time.Now()
+	wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
+}
+
+func TestStopWithAFailedSearchSaysThatThePointWasMade(t *testing.T) {
+	for _, searchError := range []error{nil, context.DeadlineExceeded} {
+		f, _ := searchedService(t)
+		s := f.service()
+		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
+		f.searchError = searchError
+		s.cfg.To, s.stop, s.finish, s.finished = "repository", func() {}, func() {}, make(chan error, 1)
+		s.leased.Store(true)
+		s.finished <- f.stop(s)
+		if err := s.Shutdown(); err == nil || !strings.HasPrefix(err.Error(), "the final restore point was made") {
+			t.Errorf("the error is %v", err)
+		}
+	}
 }

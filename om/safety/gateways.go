@@ -18,12 +18,14 @@ const (
 	announcementWait = 2500 * time.Millisecond
 	gatewaysKept     = time.Hour // a gateway that has stopped can be named for this long
 	maxGateways      = 10_000
+	maxKeys          = 10_000
 )
 
 // Gateways holds the gateways that have announced themselves to a leader. The zero value is ready.
 type Gateways struct {
 	mu   sync.Mutex
 	byID map[string]announcement
+	keys map[string]time.Time // when each encryption key was last announced, by its fingerprint
 }
 
 type announcement struct {
@@ -36,7 +38,7 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.byID == nil {
-		g.byID = map[string]announcement{}
+		g.byID, g.keys = map[string]announcement{}, map[string]time.Time{}
 	}
 	id := "gateway " + a.Name + " " + a.BootId
 	if _, known := g.byID[id]; !known {
@@ -46,6 +48,22 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 		}
 	}
 	g.byID[id] = announcement{a, time.Now()}
+	for _, key := range a.EncryptionKeys {
+		if _, known := g.keys[key]; known || len(g.keys) < maxKeys {
+			g.keys[key] = time.Now()
+		}
+	}
+}
+
+// KeyAges returns how many nanoseconds ago each encryption key was last announced, also by a gateway that has stopped.
+func (g *Gateways) KeyAges() map[string]int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	ages := map[string]int64{}
+	for key, at := range g.keys {
+		ages[key] = int64(time.Since(at))
+	}
+	return ages
 }
 
 // OlderThan returns the name of a running gateway whose release has a lower feature level, "" if there is none.

@@ -525,22 +525,25 @@ func (x *OriginalInquiry) GetObjection() string {
 }
 
 type BackupState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Restore       *RestoreInfo           `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`                       // unset: the store was never restored
-	Restoring     bool                   `protobuf:"varint,2,opt,name=restoring,proto3" json:"restoring,omitempty"`                  // some blocks may be only in the backup
-	BytesLeft     uint64                 `protobuf:"varint,3,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"` // of those
-	Trial         bool                   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`                          // they are not copied to the disks
-	Trouble       string                 `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`                       // why they cannot be read now
-	SecretKey     []byte                 `protobuf:"bytes,6,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`  // secure mode, if wanted
-	KeptNs        int64                  `protobuf:"varint,7,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`          // how long om keeps a freed block without KeepBlocks
-	Cluster       string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
-	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
-	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
-	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
-	Inquiry       *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
-	Gateways      []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted
-	DataKeys      *DataKeyPage           `protobuf:"bytes,15,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`  // if wanted
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Restore   *RestoreInfo           `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`                       // unset: the store was never restored
+	Restoring bool                   `protobuf:"varint,2,opt,name=restoring,proto3" json:"restoring,omitempty"`                  // some blocks may be only in the backup
+	BytesLeft uint64                 `protobuf:"varint,3,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"` // of those
+	Trial     bool                   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`                          // they are not copied to the disks
+	Trouble   string                 `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`                       // why they cannot be read now
+	SecretKey []byte                 `protobuf:"bytes,6,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`  // secure mode, if wanted
+	KeptNs    int64                  `protobuf:"varint,7,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`          // how long om keeps a freed block without KeepBlocks
+	Cluster   string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Recovery  uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	PurgedNs  int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
+	Lacking   bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
+	Checking  bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
+	Inquiry   *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
+	Gateways  []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted
+	DataKeys  *DataKeyPage           `protobuf:"bytes,15,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`  // if wanted
+	// How long ago a gateway has last announced each encryption key to this leader, by the fingerprint of the key.
+	KeyAgesNs     map[string]int64 `protobuf:"bytes,16,rep,name=key_ages_ns,json=keyAgesNs,proto3" json:"key_ages_ns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	LeadingNs     int64            `protobuf:"varint,17,opt,name=leading_ns,json=leadingNs,proto3" json:"leading_ns,omitempty"` // for how long this leader has received announcements
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -678,6 +681,20 @@ func (x *BackupState) GetDataKeys() *DataKeyPage {
 		return x.DataKeys
 	}
 	return nil
+}
+
+func (x *BackupState) GetKeyAgesNs() map[string]int64 {
+	if x != nil {
+		return x.KeyAgesNs
+	}
+	return nil
+}
+
+func (x *BackupState) GetLeadingNs() int64 {
+	if x != nil {
+		return x.LeadingNs
+	}
+	return 0
 }
 
 // ResumeAfterRestore ends the pause of a restored store.
@@ -860,7 +877,7 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x0fOriginalInquiry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\banswered\x18\x02 \x01(\bR\banswered\x12\x1c\n" +
-	"\tobjection\x18\x03 \x01(\tR\tobjection\"\x8c\x04\n" +
+	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xaf\x05\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -879,7 +896,13 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\bchecking\x18\f \x01(\bR\bchecking\x123\n" +
 	"\ainquiry\x18\r \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x125\n" +
 	"\bgateways\x18\x0e \x03(\v2\x19.ozone.om.AnnounceGatewayR\bgateways\x122\n" +
-	"\tdata_keys\x18\x0f \x01(\v2\x15.ozone.om.DataKeyPageR\bdataKeys\"\x14\n" +
+	"\tdata_keys\x18\x0f \x01(\v2\x15.ozone.om.DataKeyPageR\bdataKeys\x12D\n" +
+	"\vkey_ages_ns\x18\x10 \x03(\v2$.ozone.om.BackupState.KeyAgesNsEntryR\tkeyAgesNs\x12\x1d\n" +
+	"\n" +
+	"leading_ns\x18\x11 \x01(\x03R\tleadingNs\x1a<\n" +
+	"\x0eKeyAgesNsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
@@ -903,7 +926,7 @@ func file_ompb_backup_proto_rawDescGZIP() []byte {
 	return file_ompb_backup_proto_rawDescData
 }
 
-var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_ompb_backup_proto_goTypes = []any{
 	(*RestoreInfo)(nil),        // 0: ozone.om.RestoreInfo
 	(*GetBackupState)(nil),     // 1: ozone.om.GetBackupState
@@ -916,7 +939,8 @@ var file_ompb_backup_proto_goTypes = []any{
 	(*ResumeAfterRestore)(nil), // 8: ozone.om.ResumeAfterRestore
 	(*BackupNeeds)(nil),        // 9: ozone.om.BackupNeeds
 	(*ExpectBackup)(nil),       // 10: ozone.om.ExpectBackup
-	(*AnnounceGateway)(nil),    // 11: ozone.om.AnnounceGateway
+	nil,                        // 11: ozone.om.BackupState.KeyAgesNsEntry
+	(*AnnounceGateway)(nil),    // 12: ozone.om.AnnounceGateway
 }
 var file_ompb_backup_proto_depIdxs = []int32{
 	6,  // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
@@ -926,13 +950,14 @@ var file_ompb_backup_proto_depIdxs = []int32{
 	3,  // 4: ozone.om.DataKeyPage.next:type_name -> ozone.om.DataKeyPosition
 	0,  // 5: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
 	6,  // 6: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	11, // 7: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
+	12, // 7: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
 	4,  // 8: ozone.om.BackupState.data_keys:type_name -> ozone.om.DataKeyPage
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	11, // 9: ozone.om.BackupState.key_ages_ns:type_name -> ozone.om.BackupState.KeyAgesNsEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_ompb_backup_proto_init() }
@@ -947,7 +972,7 @@ func file_ompb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_backup_proto_rawDesc), len(file_ompb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
