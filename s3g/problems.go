@@ -66,7 +66,8 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 			Title:   "Keys of encrypted objects are missing",
 			Meaning: "Objects that were encrypted with them cannot be read.",
 			Action: "Find a copy of the old key file, and add its lines below those of the present one (sse.key in " +
-				"the data folder, or ozone.s3g.sse.key.file). Then restart the gateways.",
+				"the data folder, or ozone.s3g.sse.key.file). If two keys have the same id, only one can be in " +
+				"the file: keep a copy of the other. Then restart the gateways.",
 		}
 		for _, id := range missing {
 			p.Items = append(p.Items, fmt.Sprintf("key %s on %s", id, s.name()))

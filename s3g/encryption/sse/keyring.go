@@ -166,7 +166,11 @@ func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 		k.miss(id)
 		return DataKey{}, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
-	return Unwrap(master, KindS3, id, wrapped)
+	key, err := Unwrap(master, KindS3, id, wrapped)
+	if err != nil {
+		k.miss(id)
+	}
+	return key, err
 }
 
 // kmsKey returns the key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if there is
@@ -207,7 +211,7 @@ func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) (finge
 	if kind == KindKMS {
 		_, ok = k.UnwrapKMS(id, encryptionContext, wrapped)
 	} else {
-		_, err := k.Unwrap(id, wrapped)
+		_, err := Unwrap(master, KindS3, id, wrapped)
 		ok = err == nil
 	}
 	return name + ":" + keyChecksum(name, master), ok

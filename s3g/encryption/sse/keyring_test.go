@@ -53,6 +53,9 @@ func TestRotation(t *testing.T) {
 	if _, err := other.Unwrap(id, wrapped); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("another key of that id: %v", err)
 	}
+	if m := other.Missing(); !slices.Equal(m, []string{id}) {
+		t.Errorf("missing keys, with another key of that id: %v", m)
+	}
 }
 
 func TestParseKeyring(t *testing.T) {
