@@ -194,6 +194,7 @@ func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *C
 			key, err := k.cfg.KMS.Unwrap(ctx, e.KeyID, e.Context, e.WrappedKey)
 			return key, kmsError(err)
 		}
+		k.cfg.ClusterKeys.NoteMissing(e.KeyID)
 	}
 	return sse.DataKey{}, s3err.InternalError.Wrap(errors.New("no key for objects encrypted with " + e.Kind +
 		" is configured"))

@@ -163,12 +163,12 @@ func (k *Keyring) Wrap(key DataKey) (wrapped []byte, id string) {
 func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 	master := k.keys[id]
 	if master == nil {
-		k.miss(id)
+		k.NoteMissing(id)
 		return DataKey{}, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
 	key, err := Unwrap(master, KindS3, id, wrapped)
 	if err != nil {
-		k.miss(id)
+		k.NoteMissing(id)
 	}
 	return key, err
 }
@@ -217,7 +217,11 @@ func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) (finge
 	return name + ":" + keyChecksum(name, master), ok
 }
 
-func (k *Keyring) miss(id string) {
+// NoteMissing adds the id of a key to those that Missing returns. The keyring may be nil.
+func (k *Keyring) NoteMissing(id string) {
+	if k == nil {
+		return
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.missing) < maxMissing && !slices.Contains(k.missing, id) {
