@@ -53,6 +53,12 @@ func TestGatewayProblems(t *testing.T) {
 
 // A gateway starts with another key than before, for example because the file was lost and created anew.
 func TestMissingClusterKey(t *testing.T) {
+	for _, kind := range []string{"AES256", "aws:kms"} {
+		t.Run(kind, func(t *testing.T) { testMissingClusterKey(t, kind) })
+	}
+}
+
+func testMissingClusterKey(t *testing.T, kind string) {
 	cluster := ozonetest.Start(t)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", ""
@@ -61,7 +67,7 @@ func TestMissingClusterKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg.ClusterKeys = keys
+		cfg.ClusterKeys, cfg.StaticKMS = keys, true
 		s, err := s3g.Open(cfg, cluster.Client(), zerolog.Nop())
 		if err != nil {
 			t.Fatal(err)
@@ -69,12 +75,13 @@ func TestMissingClusterKey(t *testing.T) {
 		url := "http://" + s.HTTPAddr() + "/encrypted"
 		if id == "lost" {
 			ask(t, "PUT", url, "")
-			if status, _, answer := ask(t, "PUT", url+"/key", "secret", "x-amz-server-side-encryption", "AES256"); status != 200 {
+			if status, _, answer := ask(t, "PUT", url+"/key", "secret", "x-amz-server-side-encryption", kind); status != 200 {
 				t.Errorf("PUT: %d %s", status, answer)
 			}
 		} else if status, _, _ := ask(t, "GET", url+"/key", ""); status != 500 {
 			t.Errorf("GET without the key: %d", status)
-		} else if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Keys of encrypted objects are missing" || !strings.HasPrefix(p.Items[0], "key lost on ") {
+		} else if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Keys of encrypted objects are missing" ||
+			!strings.HasPrefix(strings.ReplaceAll(p.Items[0], "arn:aws:kms:", ""), "key lost on ") {
 			t.Errorf("%+v", p)
 		}
 		if err := s.Close(); err != nil {
