@@ -10,7 +10,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -19,9 +18,6 @@ const searchRest = 9
 
 // lastSearchTimeout is how long a stop waits for a search for missing keys.
 const lastSearchTimeout = 5 * time.Second
-
-// announceWithin is the time within which a running gateway announces its keys to om.
-const announceWithin = 5 * time.Second
 
 // lateUploads is for how long after its last announcement a stopping gateway is expected to complete uploads.
 const lateUploads = 2 * time.Minute
@@ -97,24 +93,6 @@ func (s Store) lastFurtherKey(state *ompb.BackupState, asked time.Time) (last ti
 	return last
 }
 
-// furtherKeyStays reports whether a gateway announces, during the call, a key that the backup does not get.
-func (s Store) furtherKeyStays(ctx context.Context) bool {
-	for began := time.Now(); ; {
-		asked := time.Now()
-		state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
-		if err != nil {
-			return false
-		}
-		last := s.lastFurtherKey(state, asked)
-		if !last.Before(began) {
-			return true
-		}
-		if asked.Sub(last) > announceWithin || !ticks.Sleep(ctx, time.Second/4) {
-			return false
-		}
-	}
-}
-
 // keySearch is the result of the last call of TryKeys.
 type keySearch struct {
 	passed  time.Time // when the search began; zero unless it has succeeded
@@ -155,8 +133,8 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	return err
 }
 
-// checkKeysAtStop fails if the final restore point may lack an encryption key, unless a gateway with a further key
-// continues the backup. A stop has little time, so neither a base nor an election causes a search.
+// checkKeysAtStop fails if the final restore point may lack an encryption key.
+// A stop has little time, so neither a base nor an election causes a search.
 func (s *Service) checkKeysAtStop(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, lastSearchTimeout)
 	defer cancel()
@@ -164,7 +142,7 @@ func (s *Service) checkKeysAtStop(ctx context.Context) error {
 	if err == nil && !s.searchHolds(state) {
 		err = s.store.TryKeys(limited)
 	}
-	if err == nil || s.store.furtherKeyStays(ctx) {
+	if err == nil {
 		return nil
 	}
 	if errors.Is(err, ozerr.InvalidArgument) {

@@ -170,7 +170,9 @@ func keyOfADeadGateway(t *testing.T) {
 		f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"new:2", "k1:1"}}}
 		f.dataKeys = []*ompb.DataKey{{KeyId: used}}
 		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
-		must(t, f.stop(s)) // the other gateway would continue the backup
+		if err := f.stop(s); (err != nil) != needed { // the other gateway may make no backups
+			t.Errorf("a stop while objects use the key %s: %v", used, err)
+		}
 		f.gateways = nil
 		time.Sleep(time.Second)
 		restarted := f.service().step(t.Context(), t.Context())

@@ -50,7 +50,7 @@ func TestFollowersOfANewCluster(t *testing.T) {
 		g := newGroup(t)
 		g.beat.ClusterId = "CID-old"
 		old := g.beat
-		g.beat = &dnpb.Heartbeat{} // none
+		g.withoutDatanode() // none
 		g.form()
 		for id, s := range g.servers {
 			g.until(id+" answers the datanode", func() bool {

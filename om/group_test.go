@@ -39,7 +39,6 @@ func newGroup(t *testing.T) *group {
 		cfg.ID, cfg.Peers, cfg.Dir, cfg.HTTPAddress = p.ID, peers, testenv.FastTempDir(t), ""
 		cfg.Raft.Network, cfg.Raft.SegmentBytes, cfg.Raft.MemTableSize = g.net.Process(p.ID), 1<<20, 4<<20
 		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
-		cfg.DatanodeWait = 0 // many tests have no datanode
 		g.configs[p.ID] = cfg
 	}
 	t.Cleanup(func() { g.stop(slices.Collect(maps.Keys(g.servers))...) })
@@ -61,7 +60,7 @@ func threeServers(t *testing.T, change func(*Config)) []*Server {
 	for id := range g.configs {
 		g.configure(id, change)
 	}
-	g.beat = &dnpb.Heartbeat{} // the test has its own datanodes, or none
+	g.withoutDatanode()
 	g.form()
 	return []*Server{g.servers["om1"], g.servers["om2"], g.servers["om3"]}
 }
@@ -179,5 +178,13 @@ func (g *group) wantVolume(name string) {
 	g.t.Helper()
 	if _, err := g.ask(&ompb.Request{Op: &ompb.Request_GetVolume{GetVolume: &ompb.GetVolume{Volume: name}}}); err != nil {
 		g.t.Errorf("volume %s was acknowledged: %v", name, err)
+	}
+}
+
+// withoutDatanode is for tests that have their own datanodes, or none.
+func (g *group) withoutDatanode() {
+	g.beat = &dnpb.Heartbeat{}
+	for id := range g.configs {
+		g.configure(id, func(c *Config) { c.DatanodeWait = 0 })
 	}
 }

@@ -26,7 +26,7 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 // checkReported returns an error until the first datanode has reported, however long that takes, because only datanodes
 // know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
 func (s *Server) checkReported() error {
-	if s.reported.Load() || s.released.Load() || s.cfg.DatanodeWait == 0 || s.restoredStore().alone {
+	if s.reported.Load() || s.released.Load() || s.cfg.DatanodeWait == 0 {
 		return nil
 	}
 	return ozerr.New(ozerr.NotLeader, "%s waits for the first datanode: start the datanodes, or if all are lost, "+

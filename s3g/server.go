@@ -59,6 +59,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	m := newMetrics(reg)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{cfg: cfg, log: log, store: store, cancel: cancel}
+	s.reported = true // perhaps by the previous process at this address
 	var err error
 	if s.gateway, err = newGateway(cfg, store, m, log); err != nil {
 		cancel()

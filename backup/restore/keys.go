@@ -33,7 +33,7 @@ func MissingKeys(ctx context.Context, at *place.Place, point *backup.Loaded,
 	}
 	defer z.Close()
 	tables := filepath.Join(dir, "table")
-	if _, _, err := raftnode.Unpack(tables, &roomGuard{Reader: z, dir: dir}); err != nil {
+	if _, _, err := raftnode.Unpack(tables, z); err != nil {
 		return nil, err
 	}
 	db, err := table.Open(tables, table.Options{})

@@ -25,6 +25,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -183,7 +184,8 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 	}
 	ignored := []string{"lost+found"}
 	if raftnode.CheckNotRestoring(r.Dir) != nil { // this is a second attempt
-		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey)
+		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
+			adminkey.FileName)
 	}
 	if r.Free, err = prepare(r.folders, ignored); err == nil {
 		_, err = prepare([]string{r.Dir}, ignored)

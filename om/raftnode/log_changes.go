@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -84,6 +85,7 @@ func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
 
 // Unpack creates a table in dir from a backup with its changes, and returns its position.
 func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
+	backup = &roomGuard{Reader: backup, dir: filepath.Dir(dir)}
 	in := bufio.NewReaderSize(backup, 1<<20) // large enough that Import uses it, and so reads nothing of the changes
 	if index, term, err = table.Import(dir, in, table.Options{}); err != nil {
 		return 0, 0, err

@@ -1,11 +1,10 @@
-package restore
+package raftnode
 
 import (
 	"fmt"
 	"io"
 
 	"github.com/dustin/go-humanize"
-	"golang.org/x/sys/unix"
 )
 
 // The room that must stay free for rows that were read, but are not in a file yet.
@@ -26,11 +25,7 @@ type roomGuard struct {
 func (g *roomGuard) Read(p []byte) (int, error) {
 	n, err := g.Reader.Read(p)
 	g.read += uint64(n)
-	var disk unix.Statfs_t
-	if err := unix.Statfs(g.dir, &disk); err != nil {
-		return 0, err
-	}
-	if free := disk.Bavail * uint64(disk.Bsize); free < min(leastRoom+roomPerByte*g.read, mostRoom) {
+	if free, err := freeBytes(g.dir); err == nil && free < min(leastRoom+roomPerByte*g.read, mostRoom) {
 		return 0, fmt.Errorf("the disk of %s has only %s free: choose a larger one", g.dir, humanize.IBytes(free))
 	}
 	return n, err
