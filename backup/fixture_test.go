@@ -219,7 +219,7 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 	case req.GetListMissingObjects() != nil:
 		resp.Result = &ompb.Response_MissingObjects{MissingObjects: &ompb.MissingObjects{
 			Objects: []*ompb.MissingObject{{Block: &commonpb.BlockID{Container: 1, Local: f.lost}}}}}
-	case f.index > 0 && req.GetGetBackup().GetHave() == f.index: // nothing has changed
+	case req.GetGetBackup() != nil && f.index > 0 && req.GetGetBackup().GetHave() == f.index: // nothing has changed
 		resp.Result = &ompb.Response_Backup{Backup: &ompb.BackupPart{Index: f.index}}
 	case req.GetGetBackup() != nil:
 		var all bytes.Buffer
