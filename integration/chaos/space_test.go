@@ -67,6 +67,9 @@ func TestSpaceComesBack(t *testing.T) {
 		if found, err = st.look(ctx, false); err != nil || found.exact() != "" {
 			return found.exact(), err
 		}
+		if found.bytes > 6*(3_000_000+100_000) {
+			return fmt.Sprintf("om lists %d bytes, so the abandoned upload has not expired", found.bytes), nil
+		}
 		// For pages at the edge of deleted data, headers of records, and checkpoints.
 		const rest = 2 << 20
 		if now := onDisk(t, dir); now > int64(3*found.bytes)+rest {
