@@ -91,3 +91,5 @@ func TestPresignedIsNoHealthCheck(t *testing.T) {
 		}
 	}
 }
+
+func (*switchedStore) ReportProblems(context.Context, string, []client.Problem) error { return nil }
