@@ -13,13 +13,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// searchRest is how many times as long as a search for missing keys has taken the Service waits before repeating it.
+// searchRest is the pause between two searches for missing keys, as a multiple of the duration of the last search.
 const searchRest = 9
 
 // lastSearchTimeout is how long a stop waits for a search for missing keys.
 const lastSearchTimeout = 5 * time.Second
 
-// lateUploads is for how long after its last announcement a stopping gateway is expected to complete uploads.
+// lateUploads is how long a stopping gateway may still complete uploads after its last announcement.
 const lateUploads = 2 * time.Minute
 
 // errAfterFinalPoint begins each error of a stop that has made its restore point.

@@ -1,6 +1,7 @@
 // A restore chooses the point with the highest serial number. A clone of the store can add such points too, and a
-// virtual machine that returns to a memory snapshot finds those of its abandoned future. So a Writer looks for the
-// points of such rivals, and overtakes them. A rival may have used the same block ids for other content.
+// virtual machine that returns to a memory snapshot finds the points that it wrote after that snapshot. So a Writer
+// looks for the points of such rivals, and adds a newer point.
+// A rival may have used the same block ids for other content.
 
 package backup
 
