@@ -15,7 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// TestScrubFindsDamage: damage that occurs while the node runs ends it, and the next Open fails.
+// TestScrubFindsDamage: damage that occurs while the node runs ends it.
 func TestScrubFindsDamage(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
 	n := openOne(t, cfg)
@@ -38,19 +38,25 @@ func TestScrubFindsDamage(t *testing.T) {
 		t.Fatalf("%v, %v", names, err)
 	}
 	f, err := os.OpenFile(names[0], os.O_WRONLY, 0)
-	if err == nil {
-		_, err = f.WriteAt([]byte("rot"), 5000)
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	select {
-	case err := <-fatal:
-		if !errors.Is(err, table.ErrCorrupt) {
-			t.Error(err)
+	defer f.Close()
+	// A scrub that has just read the intact table repairs the file from its copy, so the damage is repeated.
+	for deadline := time.After(patience); ; {
+		if _, err := f.WriteAt([]byte("rot"), 5000); err != nil {
+			t.Fatal(err)
 		}
-	case <-time.After(patience):
-		t.Fatal("the damage went unnoticed")
+		select {
+		case err := <-fatal:
+			if !errors.Is(err, table.ErrCorrupt) {
+				t.Error(err)
+			}
+			return
+		case <-deadline:
+			t.Fatal("the damage went unnoticed")
+		case <-time.After(cfg.ScrubPeriod):
+		}
 	}
 }
 
