@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,16 +20,13 @@ const searchRest = 9
 // lastSearchTimeout is how long a stop waits for a search for missing keys.
 const lastSearchTimeout = 5 * time.Second
 
-// lateUploads is how long a stopping gateway may still complete uploads after its last announcement.
-const lateUploads = 2 * time.Minute
-
 // errAfterFinalPoint begins each error of a stop that has made its restore point.
 var errAfterFinalPoint = errors.New("the final restore point was made")
 
 // Keyring has keys of server-side encryption. See sse.Keyring.
 type Keyring interface {
 	Fingerprints() []string
-	Try(kind, id, encryptionContext string, wrapped []byte) (fingerprint string, ok bool)
+	Try(kind, id, encryptionContext string, wrapped []byte) error
 }
 
 // CompareKeys fails if a running gateway has a key of server-side encryption that the backup would not get. It returns
@@ -54,94 +52,90 @@ func (s Store) compareKeysWith(gateways []*ompb.AnnounceGateway) error {
 	return nil
 }
 
-// FindDataKey returns the first data key of a store that matches, or nil. It may read the rows of all objects.
-func FindDataKey(ctx context.Context, c *client.Client, matches func(*ompb.DataKey) bool) (*ompb.DataKey, error) {
-	for from := new(ompb.DataKeyPosition); from != nil; {
+// EachDataKey calls visit, until that fails, for at least the data keys that were written after an index of om's log.
+// A later call with the returned index visits all that this call has not seen.
+func EachDataKey(ctx context.Context, c *client.Client, after uint64,
+	visit func(*ompb.DataKey) error) (index uint64, _ error) {
+	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: from})
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
-		if i := slices.IndexFunc(state.DataKeys.GetKeys(), matches); i >= 0 {
-			return state.DataKeys.Keys[i], nil
+		for _, key := range state.DataKeys.GetKeys() {
+			if err := visit(key); err != nil {
+				return 0, err
+			}
 		}
-		from = state.DataKeys.GetNext()
+		index, from = cmp.Or(index, state.DataKeys.GetIndex()), state.DataKeys.GetNext()
 	}
-	return nil, nil
+	return index, nil
+}
+
+// LacksKey reports whether none of the keyrings unwraps a data key. Keys in Vault do not belong in a backup, so they
+// are never lacking.
+func LacksKey(key *ompb.DataKey, rings ...Keyring) bool {
+	return !key.InVault() && !slices.ContainsFunc(rings, func(ring Keyring) bool {
+		return ring.Try(key.Kind, key.KeyId, key.Context, key.Wrapped) == nil
+	})
 }
 
 // TryKeys fails if an object needs an encryption key that the backup does not get. A restore makes the same test.
 func (s Store) TryKeys(ctx context.Context) error {
-	key, err := FindDataKey(ctx, s.Client, func(key *ompb.DataKey) bool {
-		_, ok := s.Keyring.Try(key.Kind, key.KeyId, key.Context, key.Wrapped)
-		return !ok && key.KeyId != ompb.VaultKeyID
-	})
-	if key == nil {
-		return err
+	_, err := EachDataKey(ctx, s.Client, 0, s.tryKey)
+	return err
+}
+
+func (s Store) tryKey(key *ompb.DataKey) error {
+	if !LacksKey(key, s.Keyring) {
+		return nil
 	}
 	return ozerr.New(ozerr.InvalidArgument, "the backup lacks the encryption key %q, which objects or their history "+
 		"need: give the key to all gateways and restart them, or delete and purge those objects", key.KeyId)
 }
 
-// lastFurtherKey returns when a gateway has last announced a key that the backup does not get, or the zero time.
-// asked is when om was asked for the state.
-func (s Store) lastFurtherKey(state *ompb.BackupState, asked time.Time) (last time.Time) {
-	for key, age := range state.KeyAgesNs {
-		if at := asked.Add(-time.Duration(age)); at.After(last) && !slices.Contains(s.Keyring.Fingerprints(), key) {
-			last = at
-		}
-	}
-	return last
-}
-
-// keySearch is the result of the last call of TryKeys.
+// keySearch is the progress of the search for missing keys.
+//
+// Invariant: the backup has the encryption key of every row that has not changed since the index passed.
 type keySearch struct {
-	passed  time.Time // when the search began; zero unless it has succeeded
-	chain   chain     // for which the search has succeeded
-	missing error     // what the search has found
+	passed  uint64
+	chain   chain     // that was current at that index
+	missing error     // what a later search has found
 	next    time.Time // until then, that finding stands
 }
 
-// searchHolds reports whether the last search has succeeded, and no gateway has had a further key since.
-func (s *Service) searchHolds(state *ompb.BackupState) bool {
-	return s.keys.passed.After(s.store.lastFurtherKey(state, time.Now()).Add(lateUploads))
-}
-
-// checkKeys fails if a restore may lack an encryption key. The keys of all objects are tried once for each base, which
-// has read all rows anyway, and after a gateway has had a further key. They are also tried after an election, because
-// the new leader does not know which gateways have run.
+// checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. After
+// a base, it tries all of them, because om may have returned to an earlier index.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
-	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
+	if time.Now().Before(s.keys.next) {
+		return s.keys.missing
+	}
+	began, after := time.Now(), s.keys.passed
+	if s.keys.chain != current {
+		after = 0
+	}
+	index, err := EachDataKey(ctx, s.store.Client, after, s.store.tryKey)
+	if errors.Is(err, ozerr.InvalidArgument) {
+		s.keys.missing, s.keys.next = err, time.Now().Add(searchRest*time.Since(began))
+		s.keys.passed = after
+		s.note(func() { s.complete = time.Time{} })
+	}
 	if err != nil {
 		return err
 	}
-	if err := s.store.compareKeysWith(state.Gateways); err != nil {
-		s.keys.passed = time.Time{}
-		return err
-	}
-	sameLeader := time.Since(s.keys.passed) < time.Duration(state.LeadingNs)
-	if (s.keys.chain == current && sameLeader && s.searchHolds(state)) || time.Now().Before(s.keys.next) {
-		return s.keys.missing
-	}
-	began := time.Now()
-	switch err = s.store.TryKeys(ctx); {
-	case err == nil:
-		s.keys = keySearch{passed: began, chain: current}
-	case errors.Is(err, ozerr.InvalidArgument):
-		s.keys = keySearch{missing: err, next: time.Now().Add(searchRest * time.Since(began))}
-		s.note(func() { s.complete = time.Time{} })
-	}
+	s.keys = keySearch{passed: index, chain: current}
+	_, err = s.store.CompareKeys(ctx)
 	return err
 }
 
-// checkKeysAtStop fails if the final restore point may lack an encryption key.
-// A stop has little time, so neither a base nor an election causes a search.
-func (s *Service) checkKeysAtStop(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, lastSearchTimeout)
+// checkKeysAtStop fails if the final restore point may lack an encryption key. A stop has little time, so only a
+// recovery of om makes it try all keys again.
+func (s *Service) checkKeysAtStop(ctx context.Context, current chain) error {
+	ctx, cancel := context.WithTimeout(ctx, lastSearchTimeout)
 	defer cancel()
-	state, err := s.store.Client.BackupState(limited, &ompb.GetBackupState{})
-	if err == nil && !s.searchHolds(state) {
-		err = s.store.TryKeys(limited)
+	if s.keys.chain.recovery != current.recovery {
+		s.keys = keySearch{}
 	}
+	_, err := EachDataKey(ctx, s.store.Client, s.keys.passed, s.store.tryKey)
 	if err == nil {
 		return nil
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -32,9 +31,10 @@ import (
 
 // memoryBucket is a bucket at a MinIO, with object lock and one version of each file.
 type memoryBucket struct {
-	mu      sync.Mutex
-	files   map[string]memoryFile
-	version string // the id of all versions
+	mu       sync.Mutex
+	files    map[string]memoryFile
+	version  string // the id of all versions
+	unlisted string // a file that listings hide
 	// failure returns the status that replaces the response to a request, or 0. The request has its effect anyway.
 	failure func(method, name string) int
 }
@@ -98,7 +98,7 @@ func (b *memoryBucket) serveBucket(w io.Writer, query url.Values) {
 	case query.Has("versions"):
 		fmt.Fprint(w, "<ListVersionsResult>")
 		for _, name := range slices.Sorted(maps.Keys(b.files)) {
-			if f := b.files[name]; strings.HasPrefix(name, query.Get("prefix")) {
+			if f := b.files[name]; strings.HasPrefix(name, query.Get("prefix")) && name != b.unlisted {
 				fmt.Fprintf(w, "<Version><Key>%s</Key><VersionId>%s</VersionId><Size>%d</Size>"+
 					"<LastModified>%s</LastModified></Version>", name, b.version, len(f.content),
 					f.stored.Format(time.RFC3339Nano))
@@ -154,9 +154,8 @@ type fixture struct {
 	recovery           uint64
 	abandoned          uint64 // a block that has other content than restoreBlock expects
 
-	announced   safety.Gateways
-	elected     time.Time
-	searchError error // of each request for data keys
+	keysWritten uint64 // the index at which dataKeys were written
+	searchError error  // of each request for data keys
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -203,13 +202,13 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 	case req.GetGetBackupState().GetDataKeysFrom() != nil && f.searchError != nil:
 		return nil, f.searchError
 	case req.GetGetBackupState() != nil:
-		for _, gateway := range f.gateways {
-			f.announced.Announce(gateway)
+		page := &ompb.DataKeyPage{Index: f.index}
+		if req.GetGetBackupState().GetDataKeysFrom().GetWrittenAfter() < f.keysWritten {
+			page.Keys = f.dataKeys
 		}
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
 			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery,
-			DataKeys: &ompb.DataKeyPage{Keys: f.dataKeys}, KeyAgesNs: f.announced.KeyAges(),
-			LeadingNs: int64(time.Since(f.elected))}}
+			DataKeys: page}}
 	case req.GetGetGroup() != nil:
 		resp.Result = &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "c", Applied: f.index}}
 	case req.GetListContainerBlocks() != nil:

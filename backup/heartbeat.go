@@ -33,6 +33,7 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	var h heartbeat
 	period := min(s.cfg.Interval/4, heartbeatEvery/2)
 	stopWriting := ticks.Go(ctx, func(ctx context.Context) {
+		failing := false
 		for ticks.Sleep(ctx, period) {
 			s.mu.Lock()
 			late := time.Since(s.complete) > s.cfg.Interval+period
@@ -40,7 +41,11 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 			if w := s.writer.Load(); !late {
 				h.remove(ctx)
 			} else if w != nil && time.Since(h.written) >= heartbeatEvery {
-				h.renew(ctx, w.at)
+				err := h.renew(ctx, w.at)
+				if err != nil && !failing && ctx.Err() == nil {
+					s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
+				}
+				failing = err != nil
 			}
 		}
 	})
@@ -50,17 +55,19 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	}
 }
 
-// renew replaces the file. It ignores errors, because the rounds report a repository that cannot be written.
-func (h *heartbeat) renew(ctx context.Context, at *place.Place) {
+// renew replaces the file.
+func (h *heartbeat) renew(ctx context.Context, at *place.Place) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
 	defer cancel()
 	next := heartbeat{at, fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now())), time.Now()}
-	if writePoint(ctx, at, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{}) != nil {
+	err := writePoint(ctx, at, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{})
+	if err != nil {
 		next.remove(ctx) // the file may have arrived
-		return
+		return err
 	}
 	h.remove(ctx)
 	*h = next
+	return nil
 }
 
 func (h *heartbeat) remove(ctx context.Context) {

@@ -17,6 +17,9 @@ import (
 // listedPerRound is how many files a round lists on average at most. S3 charges one request for each thousand.
 const listedPerRound = 5000
 
+// errUnlisted means that a file exists, but that a restore would not find it.
+var errUnlisted = errors.New("the repository does not list a file of the newest restore point")
+
 // confirmFiles fails if the repository lacks the newest point or a file that the point needs. The next round then
 // replaces the files. The listing also shows rivals and successors. A large repository is not listed after every
 // round, but a successor is noticed anyway.
@@ -52,7 +55,8 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	return w.noticeRivals(ctx, points)
 }
 
-// dropUnlisted stops using the files that a listing lacks, and returns place.ErrDamaged if there are any.
+// dropUnlisted fails if a listing lacks files of the newest point. Unless the files are only hidden, it stops using
+// them, and returns place.ErrDamaged.
 func (w *Writer) dropUnlisted(ctx context.Context, files place.Files) error {
 	missing := slices.DeleteFunc(slices.Concat(w.chainFiles, w.catalog.packs), func(f *backuppb.Pack) bool {
 		return files.Has(f.Name, f.Size)
@@ -60,8 +64,11 @@ func (w *Writer) dropUnlisted(ctx context.Context, files place.Files) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	// If the files are only hidden, which Check reports, sending them again would never end.
 	_, err := w.at.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
+	if err == nil { // sending hidden files again would never end
+		w.listed = 0 // so the next round lists the files again
+		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.at, missing[0].Name)
+	}
 	if !errors.Is(err, place.ErrDamaged) {
 		return err
 	}

@@ -228,7 +228,7 @@ func (s *Service) step(ctx, regular context.Context) error {
 		if !errors.Is(s.checked, place.ErrDamaged) {
 			s.checked = nil // the check failed for the same reason as the round, and will be repeated
 		}
-		if w.damaged || errors.Is(err, place.ErrSwapped) {
+		if w.damaged || errors.Is(err, place.ErrSwapped) || errors.Is(err, errUnlisted) {
 			s.note(func() { s.complete = time.Time{} })
 		}
 		s.failing = cmp.Or(s.failing, began)
@@ -245,7 +245,7 @@ func (s *Service) step(ctx, regular context.Context) error {
 func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
 	var err error
 	if w.stopped {
-		err = s.checkKeysAtStop(ctx)
+		err = s.checkKeysAtStop(ctx, w.last.chain)
 	} else {
 		err = s.checkKeys(ctx, w.last.chain)
 	}
@@ -267,6 +267,9 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 	err := w.confirmFiles(ctx)
 	if errors.Is(err, place.ErrDamaged) {
 		s.noteDamage()
+	}
+	if err == nil && w.stopped && w.sinceListing > 0 {
+		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
 	}
 	return cmp.Or(err, w.confirmNewest())
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -152,8 +153,17 @@ type keyring []string
 
 func (k keyring) Fingerprints() []string { return k }
 
-func (k keyring) Try(_, id, _ string, _ []byte) (string, bool) {
-	return "", slices.ContainsFunc(k, func(key string) bool { return strings.HasPrefix(key, id+":") })
+func (k keyring) Try(_, id, _ string, _ []byte) error {
+	if !slices.ContainsFunc(k, func(key string) bool { return strings.HasPrefix(key, id+":") }) {
+		return errors.New("no such key")
+	}
+	return nil
+}
+
+// encrypt adds objects with these data keys to the store.
+func (f *fixture) encrypt(keys ...*ompb.DataKey) {
+	f.index++
+	f.dataKeys, f.keysWritten = keys, f.index
 }
 
 func TestKeyOfADeadGatewayIsMissingOnlyIfObjectsNeedIt(t *testing.T) {
@@ -168,7 +178,7 @@ func keyOfADeadGateway(t *testing.T) {
 		s := f.service()
 		must(t, s.step(t.Context(), t.Context()))
 		f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"new:2", "k1:1"}}}
-		f.dataKeys = []*ompb.DataKey{{KeyId: used}}
+		f.encrypt(&ompb.DataKey{KeyId: used})
 		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
 		if err := f.stop(s); (err != nil) != needed { // the other gateway may make no backups
 			t.Errorf("a stop while objects use the key %s: %v", used, err)
@@ -187,7 +197,7 @@ func keyOfADeadGateway(t *testing.T) {
 func TestStopBeforeTheFirstSearchTriesTheKeys(t *testing.T) {
 	f := newFixture(t)
 	f.store.Keyring = keyring{"k1:1"}
-	f.dataKeys = []*ompb.DataKey{{KeyId: "k1"}, {KeyId: ompb.VaultKeyID}}
+	f.encrypt(&ompb.DataKey{KeyId: "k1"}, &ompb.DataKey{KeyId: "remote", Wrapped: []byte("vault:v1:")})
 	must(t, f.step(1))
 	must(t, f.stop(f.service()))
 	f.store.Keyring = keyring{"k2:2"}
@@ -201,25 +211,39 @@ func searchedService(t *testing.T) (*fixture, *Service) {
 	must(t, f.step(1))
 	s := f.service()
 	must(t, s.step(t.Context(), t.Context()))
-	f.dataKeys = []*ompb.DataKey{{KeyId: "k2"}}
+	f.encrypt(&ompb.DataKey{KeyId: "k2"})
 	return f, s
 }
 
-func TestKeyOfAGatewayThatRanBetweenTwoRoundsIsNoticed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, s := searchedService(t)
-		f.announced.Announce(&ompb.AnnounceGateway{EncryptionKeys: []string{"k2:2", "k1:1"}})
-		time.Sleep(time.Second)
-		wantError(t, f.stop(s), ozerr.InvalidArgument)
-		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
-	})
+func TestKeyOfAGatewayThatWasNeverSeenIsNoticed(t *testing.T) {
+	f, s := searchedService(t)
+	wantError(t, f.stop(s), ozerr.InvalidArgument)
+	wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
 }
 
-func TestKeysAreTriedAgainAfterAnElection(t *testing.T) {
+func TestOnlyABaseTriesTheKeysOfUnchangedObjects(t *testing.T) {
 	f, s := searchedService(t)
-	must(t, s.step(t.Context(), t.Context())) // nothing calls for a search yet
-	f.elected = time.Now()
+	f.keysWritten = 1
+	must(t, s.step(t.Context(), t.Context()))
+	f.restart()
+	s.writer.Store(f.w)
 	wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
+	wantError(t, f.stop(s), ozerr.InvalidArgument)
+}
+
+func TestBackupWithAHiddenPackIsIncomplete(t *testing.T) {
+	f := newFixture(t)
+	must(t, f.step(1))
+	s := f.service()
+	must(t, s.step(t.Context(), t.Context()))
+	f.unlisted = f.w.catalog.packs[0].Name
+	wantError(t, s.step(t.Context(), t.Context()), errUnlisted)
+	if complete := s.report().Complete; !complete.IsZero() {
+		t.Errorf("the backup counts as complete up to %v", complete)
+	}
+	wantError(t, f.stop(s), errUnlisted)
+	f.unlisted = ""
+	must(t, s.step(t.Context(), t.Context()))
 }
 
 func TestStopWithAFailedSearchSaysThatThePointWasMade(t *testing.T) {

@@ -180,9 +180,13 @@ type Verdict struct {
 	Bytes          uint64  // that were read
 }
 
-// ChainEnds returns the last intact point of each chain, the newest first.
-func (v Verdict) ChainEnds() []Point {
-	return slices.SortedFunc(maps.Values(chainEnds(v.Intact)), func(a, b Point) int { return b.Time.Compare(a.Time) })
+// Chains returns the intact points of each chain, beginning with the base. The newest chain comes first.
+func (v Verdict) Chains() [][]Point {
+	chains := map[chain][]Point{}
+	for _, p := range slices.SortedFunc(slices.Values(v.Intact), comparePoints) {
+		chains[p.chain] = append(chains[p.chain], p)
+	}
+	return slices.SortedFunc(maps.Values(chains), func(a, b []Point) int { return comparePoints(b[0], a[0]) })
 }
 
 // Verify reads every file that the points need. It calls progress with the size of each.

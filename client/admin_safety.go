@@ -54,11 +54,37 @@ func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, err
 	return StopAnswer{a.GetOk(), a.GetServers(), a.GetNeighbours(), a.GetReasons()}, err
 }
 
-// AnnounceGateway tells om that a gateway takes requests. name is its host name and port, and keys has the
-// fingerprints of its keys of server-side encryption. vault says whether the gateway is configured to use Vault.
-func (c *Client) AnnounceGateway(ctx context.Context, name, machine, bootID string, keys []string, vault bool) error {
-	op := &ompb.AnnounceGateway{Name: name, Machine: machine, BootId: bootID, FeatureLevel: ompb.FeatureLevel,
-		EncryptionKeys: keys, HasVault: vault}
-	_, err := c.submit(ctx, ompb.New(op))
-	return err
+// Announcement describes a gateway that takes requests.
+type Announcement struct {
+	Name            string // host name and port
+	Machine, BootID string
+	Keys            []string // the fingerprints of its keys of server-side encryption
+
+	TrialID     string   // of the KeyTrial that the gateway answers, if any
+	TrialErrors []string // one for each key of that trial; "": the gateway has unwrapped the key
+}
+
+// KeyTrial asks a gateway whether it can unwrap some data keys.
+type KeyTrial struct {
+	ID   string // "": om has no question
+	Keys []DataKey
+}
+
+// DataKey is the wrapped key of one object, see ompb.DataKey.
+type DataKey struct {
+	Kind, KeyID, Context string
+	Wrapped              []byte
+	InVault              bool
+}
+
+// AnnounceGateway tells om that a gateway takes requests. A later announcement must answer the returned trial.
+func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial, error) {
+	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
+		EncryptionKeys: a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
+	resp, err := c.submit(ctx, ompb.New(op))
+	trial := KeyTrial{ID: resp.GetKeyTrial().GetId()}
+	for _, key := range resp.GetKeyTrial().GetKeys() {
+		trial.Keys = append(trial.Keys, DataKey{key.Kind, key.KeyId, key.Context, key.Wrapped, key.InVault()})
+	}
+	return trial, err
 }

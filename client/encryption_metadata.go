@@ -17,6 +17,7 @@ type Encryption struct {
 	Kind           string // SSE-C, SSE-S3, SSE-KMS
 	Algorithm      string
 	KeyID          string
+	KeyChecksum    string
 	WrappedKey     []byte
 	CustomerKeyMD5 string
 	Chunk          int // plain bytes of a chunk
@@ -59,7 +60,7 @@ func encryptionFrom(e *ompb.Encryption) *Encryption {
 	return &Encryption{
 		Kind: e.GetKind(), Algorithm: e.GetAlgorithm(), KeyID: e.GetKeyId(), WrappedKey: e.GetWrappedKey(),
 		CustomerKeyMD5: e.GetCustomerKeyMd5(), Chunk: int(e.GetChunk()), Overhead: int(e.GetOverhead()),
-		Salt: e.GetSalt(), Context: e.GetContext(), BucketKey: e.GetBucketKey(),
+		Salt: e.GetSalt(), Context: e.GetContext(), BucketKey: e.GetBucketKey(), KeyChecksum: e.GetKeyChecksum(),
 	}
 }
 
@@ -70,6 +71,6 @@ func encryptionTo(e *Encryption) *ompb.Encryption {
 	return &ompb.Encryption{
 		Kind: e.Kind, Algorithm: e.Algorithm, KeyId: e.KeyID, WrappedKey: e.WrappedKey,
 		CustomerKeyMd5: e.CustomerKeyMD5, Chunk: limit32(e.Chunk), Overhead: limit32(e.Overhead),
-		Salt: e.Salt, Context: e.Context, BucketKey: e.BucketKey,
+		Salt: e.Salt, Context: e.Context, BucketKey: e.BucketKey, KeyChecksum: e.KeyChecksum,
 	}
 }

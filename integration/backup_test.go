@@ -22,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
 )
@@ -417,6 +418,17 @@ func startVault(t *testing.T) (address string) {
 	return address
 }
 
+// A server that was started after an interrupted restore has refused to run, but has left its admin key.
+func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	admin := newOperator(t, "--om", startLocal(t, dir+"/old").om, "-D", backupPassword)
+	admin.run("backup run --new " + dir + "/usb")
+	check(t, os.MkdirAll(dir+"/new/om/"+raftnode.BuildingDir, 0o700))
+	check(t, os.WriteFile(dir+"/new/admin.key", nil, 0o600))
+	admin.run("backup restore " + dir + "/usb " + dir + "/new")
+}
+
 // TestRehearsal resumes a restored store although its original still runs.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
@@ -560,12 +572,41 @@ func TestRemovedKeyIsMissedWhileObjectsNeedIt(t *testing.T) {
 	admin.run("backup restore " + dir + "/usb --bucket docs -e " + store.endpoint + " -D " + key("old-key"))
 }
 
+// The wrong key was in use only for a while, so neither the oldest nor the newest object needs it.
+func TestCheckFindsObjectsOfAnotherKeyWithTheSameID(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for i, letter := range []string{"A", "E", "A"} {
+		store := startLocal(t, dir, "-D", "ozone.s3g.sse.keys=k1:"+strings.Repeat(letter, 43)+"=")
+		s3, err := minio.New(strings.TrimPrefix(store.endpoint, "http://"),
+			&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+		check(t, err)
+		bucket := fmt.Sprint("docs", i)
+		check(t, s3.MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{}))
+		_, err = s3.PutObject(t.Context(), bucket, "key", strings.NewReader("x"), 1,
+			minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
+		check(t, err)
+		admin := newOperator(t, "--om", store.om)
+		if i == 0 {
+			admin.run("admin check")
+		} else if out, err := admin.try("admin check"); err == nil || strings.Count(out, "docs") != 1 ||
+			!strings.Contains(out, fmt.Sprint("docs", i-1)) {
+			t.Errorf("the check must name only the object of the previous start: %v\n%s", err, out)
+		}
+		check(t, store.interrupt())
+	}
+}
+
+func vaultSettings(vault sse.VaultConfig) []string {
+	return []string{"-D", "mini.s3g.kms.vault.address=" + vault.Address,
+		"-D", "mini.s3g.kms.vault.token.file=" + vault.TokenFile, "-D", "mini.s3g.kms.vault.mount=" + vault.Mount,
+		"-D", "mini.s3g.kms.vault.key.prefix=" + vault.Prefix}
+}
+
 func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
 	t.Parallel()
 	dir, vault := t.TempDir(), ssetest.Vault(t, false, "remote")
-	withVault := []string{"-D", "mini.s3g.kms.vault.address=" + vault.Address,
-		"-D", "mini.s3g.kms.vault.token.file=" + vault.TokenFile, "-D", "mini.s3g.kms.vault.mount=" + vault.Mount,
-		"-D", "mini.s3g.kms.vault.key.prefix=" + vault.Prefix}
+	withVault := vaultSettings(vault)
 	store := startLocal(t, dir+"/old", withVault...)
 	s3, err := minio.New(strings.TrimPrefix(store.endpoint, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
@@ -581,9 +622,15 @@ func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
 	admin.run("backup restore " + dir + "/usb " + dir + "/new")
 
 	from := []string{"-D", backupPassword, "-D", "mini.backup.from=" + dir + "/usb"}
-	store = startLocal(t, dir+"/new", from...)
-	newOperator(t, "--om", store.om).refuses("backup wait", "does not use Vault")
-	check(t, store.interrupt())
+	for why, settings := range map[string][]string{
+		"does not use Vault":       nil,
+		"Vault answers 503":        vaultSettings(ssetest.Vault(t, true, "remote")),
+		"another key has its name": vaultSettings(ssetest.Vault(t, false, "remote")),
+	} {
+		store = startLocal(t, dir+"/new", append(from, settings...)...)
+		newOperator(t, "--om", store.om).refuses("backup wait", why)
+		check(t, store.interrupt())
+	}
 	store = startLocal(t, dir+"/new", append(from, withVault...)...)
 	newOperator(t, "--om", store.om).run("backup wait")
 }

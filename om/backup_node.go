@@ -59,7 +59,9 @@ func (s *Server) answerBackupState(ctx context.Context, t *leaderState,
 	if req.WantGateways {
 		state.Gateways = t.gateways.Running(ctx, t.since)
 	}
-	state.KeyAgesNs, state.LeadingNs = t.gateways.KeyAges(), int64(time.Since(t.since))
+	if req.KeyTrial != nil {
+		state.KeyTrial = t.keyTrials.Poll(req.KeyTrial, t.gateways.Running(ctx, t.since))
+	}
 	if req.DataKeysFrom != nil {
 		state.DataKeys, err = raftnode.Read(s.node, func(tx *table.Txn) *ompb.DataKeyPage {
 			return datakeys.Page(tx, req.DataKeysFrom)

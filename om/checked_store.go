@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -57,8 +58,10 @@ func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
 	return all
 }
 
-func (c *checkedStore) Gateways(ctx context.Context) []*ompb.AnnounceGateway {
-	return c.t.gateways.Running(ctx, c.t.since)
+func (c *checkedStore) TryKeys(ctx context.Context, samples ompb.KeySamples) ([]*ompb.KeyFailure, error) {
+	return datakeys.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+		return c.t.keyTrials.Poll(question, c.t.gateways.Running(ctx, c.t.since)), nil
+	})
 }
 
 func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error) {

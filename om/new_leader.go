@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/om/leases"
@@ -45,7 +46,8 @@ type leaderState struct {
 	repair *repair.Manager
 	jobs   *leases.Board
 
-	gateways safety.Gateways
+	gateways  safety.Gateways
+	keyTrials datakeys.Trials
 }
 
 // follows reports whether a datanode has accepted this leader.

@@ -161,7 +161,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		return s.checkStop(ctx, t, op.CheckStop)
 	case *ompb.Request_AnnounceGateway:
 		t.gateways.Announce(op.AnnounceGateway)
-		return &ompb.Response{}, nil
+		return &ompb.Response{Result: &ompb.Response_KeyTrial{KeyTrial: t.keyTrials.Exchange(op.AnnounceGateway)}}, nil
 	case *ompb.Request_CheckStore:
 		report, err := t.checks.Poll(ctx, op.CheckStore)
 		return &ompb.Response{Result: &ompb.Response_Check{Check: report}}, err

@@ -30,8 +30,8 @@ func (s *switchedStore) ListTargets(context.Context, client.BucketRef) ([]client
 	return nil, nil
 }
 
-func (s *switchedStore) AnnounceGateway(_ context.Context, _, _, _ string, _ []string, _ bool) error {
-	return nil
+func (s *switchedStore) AnnounceGateway(context.Context, client.Announcement) (client.KeyTrial, error) {
+	return client.KeyTrial{}, nil
 }
 
 func TestHealthOnS3Port(t *testing.T) {

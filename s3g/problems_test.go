@@ -51,6 +51,36 @@ func TestGatewayProblems(t *testing.T) {
 	}
 }
 
+// reportedStore passes on the problems that a gateway reports.
+type reportedStore struct {
+	switchedStore
+	reports chan []client.Problem
+}
+
+func (s *reportedStore) ReportProblems(_ context.Context, _ string, problems []client.Problem) error {
+	s.reports <- problems
+	return nil
+}
+
+func TestStartWithdrawsTheProblemsOfThePreviousProcess(t *testing.T) {
+	cfg := s3g.DefaultConfig()
+	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", ""
+	store := &reportedStore{reports: make(chan []client.Problem, 10)}
+	s, err := s3g.Open(cfg, store, zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	select {
+	case problems := <-store.reports:
+		if len(problems) > 0 {
+			t.Errorf("a healthy gateway reports %v", problems)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the gateway has sent no report")
+	}
+}
+
 // A gateway starts with another key than before, for example because the file was lost and created anew.
 func TestMissingClusterKey(t *testing.T) {
 	for _, kind := range []string{"AES256", "aws:kms"} {

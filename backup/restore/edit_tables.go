@@ -59,7 +59,7 @@ func (e *edit) apply(tx *table.Txn) {
 	if !e.Attacked.IsZero() {
 		row.AttackedNs = e.Attacked.UnixNano()
 	}
-	e.findKeys(tx, row)
+	e.MissingKeys = missingKeys(tx, 0, e.Keyrings)
 	table.Restore.Put(tx, nil, row)
 }
 

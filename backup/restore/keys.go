@@ -3,10 +3,10 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -18,86 +18,56 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// MissingKeys returns the ids of the encryption keys for whose lack Restore would refuse a point. It unpacks the
-// metadata into a temporary folder.
-func MissingKeys(ctx context.Context, at *place.Place, point *backup.Loaded,
-	keyrings []backup.Keyring) (ids []string, err error) {
+// MissingKeysError means that Restore would refuse a point, because its objects need further encryption keys.
+type MissingKeysError struct {
+	Number int      // of the point within its chain; the base is 0
+	IDs    []string // of the keys
+}
+
+func (e *MissingKeysError) Error() string {
+	return fmt.Sprintf("restore point %d of its chain lacks the encryption keys %q", e.Number, e.IDs)
+}
+
+// TryKeys tries the encryption keys of every point in a chain, up to the given one. It returns a *MissingKeysError for
+// the first point that lacks some. It unpacks the metadata into a temporary folder.
+func TryKeys(ctx context.Context, at *place.Place, last *backup.Loaded, keyrings []backup.Keyring) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-verify-")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: point.Files, progress: func(int) {}})
+	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: last.Files, progress: func(int) {}})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer z.Close()
-	tables := filepath.Join(dir, "table")
-	if _, _, err := raftnode.Unpack(tables, z); err != nil {
-		return nil, err
+	number, tried := 0, uint64(0)
+	_, _, err = raftnode.UnpackInSteps(filepath.Join(dir, "table"), z, func(tx *table.Txn) error {
+		for ; number < len(last.Files) && last.Files[number].Index <= tx.Index(); number++ {
+			if ids := missingKeys(tx, tried, keyrings); len(ids) > 0 {
+				return &MissingKeysError{number, ids}
+			}
+			tried = tx.Index()
+		}
+		return tx.Err()
+	})
+	if err == nil && number < len(last.Files) {
+		return fmt.Errorf("the metadata end before entry %d of the log", last.Files[number].Index)
 	}
-	db, err := table.Open(tables, table.Options{})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	tx := db.Update()
-	defer tx.Discard()
-	e := &edit{Options: Options{Keyrings: keyrings}}
-	e.findKeys(tx, &ompb.RestoreInfo{})
-	return e.MissingKeys, tx.Err()
+	return err
 }
 
-// findKeys notes which encryption keys the versions, past versions and uploads need.
-func (e *edit) findKeys(tx *table.Txn, row *ompb.RestoreInfo) {
-	for from := new(ompb.DataKeyPosition); from != nil; {
+// missingKeys returns the ids of the encryption keys that no keyring has, and that versions, past versions or uploads
+// need. It may skip the rows that have not changed after an index of the log.
+func missingKeys(tx *table.Txn, after uint64, keyrings []backup.Keyring) (ids []string) {
+	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {
 		page := datakeys.Page(tx, from)
 		for _, key := range page.Keys {
-			e.findKey(key, row)
+			if !slices.Contains(ids, key.KeyId) && backup.LacksKey(key, keyrings...) {
+				ids = append(ids, key.KeyId)
+			}
 		}
 		from = page.Next
-	}
-}
-
-func (e *edit) findKey(key *ompb.DataKey, row *ompb.RestoreInfo) {
-	if key.KeyId == ompb.VaultKeyID { // only the gateways can reach Vault
-		addOnce(&row.NeededKeys, key.KeyId)
-		return
-	}
-	for _, ring := range e.Keyrings {
-		fingerprint, ok := ring.Try(key.Kind, key.KeyId, key.Context, key.Wrapped)
-		if ok {
-			addOnce(&row.NeededKeys, fingerprint)
-			return
-		} else if fingerprint != "" {
-			addOnce(&row.WrongKeys, fingerprint)
-		}
-	}
-	addOnce(&row.NeededKeys, key.KeyId+":")
-	addOnce(&e.MissingKeys, key.KeyId)
-}
-
-func addOnce(list *[]string, s string) {
-	if !slices.Contains(*list, s) {
-		*list = append(*list, s)
-	}
-}
-
-// KeysMissingAt returns the ids of the encryption keys that the restored objects need, and that a gateway lacks.
-func KeysMissingAt(gateway *ompb.AnnounceGateway, restored *ompb.RestoreInfo) (ids []string) {
-	for _, needed := range restored.NeededKeys {
-		if needed == ompb.VaultKeyID {
-			if !gateway.HasVault {
-				addOnce(&ids, needed)
-			}
-			continue
-		}
-		fits := func(key string) bool {
-			return strings.HasPrefix(key, needed) && !slices.Contains(restored.WrongKeys, key)
-		}
-		if id, _, _ := strings.Cut(needed, ":"); !slices.ContainsFunc(gateway.EncryptionKeys, fits) {
-			addOnce(&ids, id)
-		}
 	}
 	return ids
 }

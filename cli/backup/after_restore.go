@@ -3,19 +3,19 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -170,37 +170,28 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 
-// checkKeys fails unless the running gateways have every encryption key that the restored objects still need.
+// checkKeys fails unless every running gateway can use each encryption key that the objects need.
 func checkKeys(ctx context.Context, c *client.Client) error {
-	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
-	if err != nil || len(state.GetRestore().GetNeededKeys()) == 0 {
+	samples := ompb.KeySamples{}
+	_, err := backup.EachDataKey(ctx, c, 0, func(key *ompb.DataKey) error { samples.Add(key); return nil })
+	if err != nil {
 		return err
 	}
-	if state, err = c.BackupState(ctx, &ompb.GetBackupState{WantGateways: true}); err != nil {
+	failures, err := datakeys.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{KeyTrial: question})
+		return state.GetKeyTrial(), err
+	})
+	if errors.Is(err, datakeys.ErrNoGateway) {
+		return ozerr.New(ozerr.Unavailable, "%v: start a gateway, and repeat this command", err)
+	} else if len(failures) == 0 {
 		return err
-	} else if len(state.Gateways) == 0 {
-		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown whether the encrypted objects can be "+
-			"read: start a gateway, and repeat this command")
 	}
-	for _, gateway := range state.Gateways {
-		ids := restore.KeysMissingAt(gateway, state.Restore)
-		if len(ids) == 0 {
-			continue
-		}
-		key, err := backup.FindDataKey(ctx, c, func(key *ompb.DataKey) bool { return slices.Contains(ids, key.KeyId) })
-		if err != nil {
-			return err
-		} else if key.GetKeyId() == ompb.VaultKeyID {
-			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s does not use "+
-				"Vault, whose keys objects or their history need. Set mini.s3g.kms.vault.* as in the original store "+
-				"and restart the gateway, or delete and purge those objects", gateway.Name)
-		} else if key != nil {
-			return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but the gateway %s lacks the "+
-				"encryption key %q, which objects or their history need. Add the key to OZONE_SSE_KEYS or to the key "+
-				"file and restart the gateway, or delete and purge those objects", gateway.Name, key.KeyId)
-		}
+	advice := "Add the key to OZONE_SSE_KEYS or to the key file and restart the gateway"
+	if failures[0].Key.InVault() {
+		advice = "Check that Vault works and that mini.s3g.kms.vault.* is set as in the original store"
 	}
-	return nil
+	return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but %s. %s. If the key is lost for good, "+
+		"delete and purge those objects", failures[0].Text(), advice)
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {

@@ -4,6 +4,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -191,25 +192,25 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 	}
 }
 
-// verifyKeys tries the encryption keys as a restore does. All points of a chain have the same keys, so only the
-// objects of its last point are tried.
+// verifyKeys tries the encryption keys of each restore point, as a restore does.
 func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.Verdict) error {
 	settings, err := s.Config()
 	if err != nil {
 		return err
 	}
-	for _, end := range v.ChainEnds() {
-		point, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: end.ShortName()})
+	for _, chain := range v.Chains() {
+		last, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
 		if err != nil {
 			return err
 		}
-		missing, err := restore.MissingKeys(ctx, at, point, keyrings(point, settings))
-		if err != nil {
-			return fmt.Errorf("all files are intact, but the metadata could not be unpacked in TMPDIR: %w", err)
-		} else if len(missing) > 0 {
-			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but the restore point of %s lacks "+
+		err = restore.TryKeys(ctx, at, last, keyrings(last, settings))
+		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
+			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+
 				"encryption keys that its objects need: %s. Name all keys with OZONE_SSE_KEYS or "+
-				"ozone.s3g.sse.key.file, here and for a restore", timeOf(end), strings.Join(missing, ", "))
+				"ozone.s3g.sse.key.file, here and for a restore",
+				timeOf(chain[missing.Number]), strings.Join(missing.IDs, ", "))
+		} else if err != nil {
+			return fmt.Errorf("all files are intact, but the metadata could not be unpacked in TMPDIR: %w", err)
 		}
 	}
 	return nil

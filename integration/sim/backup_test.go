@@ -286,6 +286,37 @@ func TestPruning(t *testing.T) {
 	}
 }
 
+// An object needs an unknown encryption key, and is purged again. Only the points in between lack the key.
+func TestKeysOfEachPointAreTried(t *testing.T) {
+	withBackup(t, false, nil, func(c *cluster, v *vault) {
+		c.awaitBackup(2 * time.Minute)
+		_, before := v.points()
+		unknown := &client.Encryption{Kind: "SSE-S3", KeyID: "unknown", Chunk: 1 << 16, Overhead: 16}
+		_, err := c.admin.PutObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "secret"}, strings.NewReader(""),
+			client.PutOptions{Encryption: unknown})
+		c.must(err)
+		c.await("the status names the key", 2*time.Minute, func() error {
+			status, err := c.admin.Status(c.ctx())
+			if jobs := fmt.Sprint(status.Jobs); !strings.Contains(jobs, `key "unknown"`) {
+				return errors.Join(err, errors.New(jobs))
+			}
+			return nil
+		})
+		c.remove("secret")
+		_, err = c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{Prefix: "secret"})
+		c.must(err)
+		c.awaitBackup(2 * time.Minute)
+
+		at, points := v.points()
+		last, _, err := backup.Newest(v.ctx(), at, points)
+		v.must(err)
+		err = restore.TryKeys(v.ctx(), at, last, nil)
+		if missing, ok := errors.AsType[*restore.MissingKeysError](err); !ok || missing.Number != len(before) {
+			t.Errorf("point %d is the first that lacks the key: %v", len(before), err)
+		}
+	})
+}
+
 // TestPurgeLeavesTheBackup purges a small object, whose pack would otherwise stay for twice the time of the points.
 func TestPurgeLeavesTheBackup(t *testing.T) {
 	testenv.Slow(t)

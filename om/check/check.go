@@ -18,8 +18,8 @@ type Store interface {
 	View(ctx context.Context, read func(Rows) error) error
 	// OMs returns what is known about each om of the group.
 	OMs(ctx context.Context) []OM
-	// Gateways returns the gateways that run.
-	Gateways(ctx context.Context) []*ompb.AnnounceGateway
+	// TryKeys has every running gateway unwrap the samples, and returns a failure for each unusable encryption key.
+	TryKeys(context.Context, ompb.KeySamples) ([]*ompb.KeyFailure, error)
 	// ScrubOM has an om verify its files, and returns the damage.
 	ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error)
 	// BackupKeepers returns the datanodes that keep backups of the metadata.

@@ -2,9 +2,6 @@ package check
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -12,31 +9,31 @@ import (
 // namesPerKey is how many objects are named for an encryption key that is missing.
 const namesPerKey = 20
 
-// needKey notes which key of the gateways an object needs. One further name shows that there are more objects.
-func (p *pass) needKey(e *ompb.Encryption, name func() string) {
-	if key := e.DataKey(); key != nil && key.KeyId != ompb.VaultKeyID && len(p.keyUsers[key.KeyId]) <= namesPerKey {
-		p.keyUsers[key.KeyId] = append(p.keyUsers[key.KeyId], name())
+// needKey notes which encryption key an object needs. One further name shows that there are more objects.
+func (p *pass) needKey(key *ompb.DataKey, name func() string) {
+	if key == nil {
+		return
+	}
+	p.keySamples.Add(key)
+	if by := key.WrappedBy(); len(p.keyUsers[by]) <= namesPerKey {
+		p.keyUsers[by] = append(p.keyUsers[by], name())
 	}
 }
 
-// checkEncryptionKeys finds the keys that objects need, and that a running gateway lacks.
+// checkEncryptionKeys finds the keys that objects need, and that a running gateway cannot use.
 func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
-	if len(m.keyUsers) == 0 {
+	if len(m.keySamples) == 0 {
 		return
 	}
-	gateways := store.Gateways(ctx)
-	for _, id := range slices.Sorted(maps.Keys(m.keyUsers)) {
-		hasID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, id+":") }
-		for _, gateway := range gateways {
-			if slices.ContainsFunc(gateway.EncryptionKeys, hasID) {
-				continue
-			}
-			finding := m.add(ompb.Finding_WARNING, KindMissingKey,
-				"the gateway %s lacks the encryption key %q, which objects need", gateway.Name, id)
-			for i, name := range m.keyUsers[id] {
-				finding.MoreObjects = finding.MoreObjects || i == namesPerKey
-				m.name(finding, name)
-			}
+	failures, err := store.TryKeys(ctx, m.keySamples)
+	if err != nil {
+		m.add(ompb.Finding_WARNING, KindUnchecked, "%v", err)
+	}
+	for _, failure := range failures {
+		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
+		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
+			finding.MoreObjects = finding.MoreObjects || i == namesPerKey
+			m.name(finding, name)
 		}
 	}
 }

@@ -13,8 +13,9 @@ import (
 type metadata struct {
 	findings
 	names bucketNames
-	// keyUsers names some of the objects that need each encryption key, by the id of the key.
-	keyUsers map[string][]string
+	// keyUsers names some of the objects that need each encryption key, by DataKey.WrappedBy.
+	keyUsers   map[string][]string
+	keySamples ompb.KeySamples
 	// mend corrects the findings in mendable.
 	mend     *ompb.Mend
 	mendable map[*ompb.Finding]bool
@@ -104,7 +105,7 @@ func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error)
 		rows:     rows, ledger: l, buckets: map[uint64]*bucket{}, counted: map[string]amount{},
 		recorded: map[string]amount{}, nextVersion: nextID(rows, "version"),
 	}
-	p.keyUsers = map[string][]string{}
+	p.keyUsers, p.keySamples = map[string][]string{}, ompb.KeySamples{}
 	p.loadBuckets()
 	all := float64(recordedSum(rows).rows + 1)
 	for key, value := range rows.StoredRows(nil, nil) {

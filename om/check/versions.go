@@ -116,7 +116,7 @@ func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name 
 	if v.Serial == 0 || v.Serial >= p.nextVersion {
 		p.invalid(name(), "a version has the serial %d, which the metadata server has not given out", v.Serial)
 	}
-	p.needKey(v.Encryption, name)
+	p.needKey(v.DataKey(), name)
 	stored := storedSize(v.Encryption, v.Size)
 	if len(v.Parts) > 0 {
 		var size uint64
@@ -170,7 +170,7 @@ func (p *pass) upload(row, value []byte) error {
 		return err
 	}
 	name := func() string { return p.names.part(bucket, key) }
-	p.needKey(u.Encryption, name)
+	p.needKey(u.DataKey(), name)
 	var used amount
 	for partRow, value := range p.rows.StoredRows(rowKey(partTable, id), nil) {
 		p.versions++

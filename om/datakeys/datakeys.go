@@ -1,5 +1,5 @@
 // Package datakeys lists the data keys that were wrapped with a key of the gateways or of Vault. They show which
-// encryption keys a store needs.
+// encryption keys a store needs. om has none of those keys, so it asks the gateways to try samples.
 package datakeys
 
 import (
@@ -19,41 +19,40 @@ const (
 
 // source is a table whose rows may have a data key.
 type source struct {
-	iter       func(*table.Txn, []byte) *table.Iter
-	encryption func(*table.Iter) *ompb.Encryption
+	since   func(tx *table.Txn, index uint64) *table.Iter
+	dataKey func(*table.Iter) *ompb.DataKey
 }
 
 // sources returns the tables in the order in which an object passes through them, so that an object that is completed
 // or overwritten between two pages is not missed.
 func sources() []source {
-	ofUpload := func(row *table.Iter) *ompb.Encryption { return table.Uploads.Decode(row).Encryption }
-	all := []source{{table.Uploads.Iter, ofUpload}}
+	ofUpload := func(row *table.Iter) *ompb.DataKey { return table.Uploads.Decode(row).DataKey() }
+	all := []source{{table.Uploads.IterSince, ofUpload}}
 	for _, versions := range []table.KeyTable{table.Keys, table.Versions, table.Past} {
-		ofVersion := func(row *table.Iter) *ompb.Encryption { return versions.DecodeMeta(row).Encryption }
-		all = append(all, source{versions.Iter, ofVersion})
+		ofVersion := func(row *table.Iter) *ompb.DataKey { return versions.DecodeMeta(row).DataKey() }
+		all = append(all, source{versions.IterSince, ofVersion})
 	}
 	return all
 }
 
 // Page returns some data keys of uploads, versions and past versions. An empty position is the beginning.
 func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
-	page, all := &ompb.DataKeyPage{}, sources()
+	page, all := &ompb.DataKeyPage{Index: tx.Index()}, sources()
 	if from.Table >= uint32(len(all)) {
 		return page
 	}
-	rows := all[from.Table].iter(tx, nil)
+	rows := all[from.Table].since(tx, from.WrittenAfter)
 	defer rows.Close()
 	more, size := rows.Seek(from.Row), 0
 	for n := 0; more && n < pageRows && size < pageBytes; n, more = n+1, rows.Next() {
-		if key := all[from.Table].encryption(rows).DataKey(); key != nil {
+		if key := all[from.Table].dataKey(rows); key != nil {
 			page.Keys = append(page.Keys, key)
 			size += proto.Size(key)
 		}
 	}
+	page.Next = &ompb.DataKeyPosition{Table: from.Table + 1, WrittenAfter: from.WrittenAfter}
 	if more {
-		page.Next = &ompb.DataKeyPosition{Table: from.Table, Row: slices.Clone(rows.Key())}
-	} else {
-		page.Next = &ompb.DataKeyPosition{Table: from.Table + 1}
+		page.Next.Table, page.Next.Row = from.Table, slices.Clone(rows.Key())
 	}
 	return page
 }

@@ -22,7 +22,7 @@ func TestPagesHaveEachKeyOfTheGatewaysAndFitIntoMessages(t *testing.T) {
 	kinds := []*ompb.Encryption{
 		{Kind: "SSE-S3", KeyId: "ours"},
 		{Kind: "SSE-KMS", KeyId: "arn:aws:kms:ours", Context: strings.Repeat("x", 12<<10)},
-		{Kind: "SSE-KMS", KeyId: "arn:aws:kms:remote", WrappedKey: []byte("vault:v1:")},
+		{Kind: "SSE-KMS", KeyId: "arn:aws:kms:us-east-1:1:key/remote", WrappedKey: []byte("vault:v1:")},
 		{Kind: "SSE-C"},
 		nil,
 	}
@@ -41,7 +41,38 @@ func TestPagesHaveEachKeyOfTheGatewaysAndFitIntoMessages(t *testing.T) {
 		}
 		from = page.Next
 	}
-	if len(found) != 2 || found[ompb.VaultKeyID] != each || found["ours"] != 2*each {
+	if len(found) != 2 || found["remote"] != each || found["ours"] != 2*each {
 		t.Errorf("the pages have these keys: %v, %v", found, tx.Err())
+	}
+}
+
+func TestPagesLeaveOutUnchangedRows(t *testing.T) {
+	db, err := table.Open(t.TempDir(), table.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for i, id := range []string{"old", "new"} {
+		tx := db.Update()
+		version := &ompb.KeyInfo{Encryption: &ompb.Encryption{Kind: "SSE-S3", KeyId: id}}
+		table.Keys.Put(tx, uint64(i+1), table.ObjectKey(1, id), version)
+		if err := tx.Commit(uint64(i+1), 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tx := db.View()
+	defer tx.Discard()
+	for after, want := range []string{"new old", "new", ""} {
+		var found []string
+		for from := (&ompb.DataKeyPosition{WrittenAfter: uint64(after)}); from != nil; {
+			page := Page(tx, from)
+			for _, key := range page.Keys {
+				found = append(found, key.KeyId)
+			}
+			from = page.Next
+		}
+		if strings.Join(found, " ") != want {
+			t.Errorf("after index %d: %q, want %q", after, found, want)
+		}
 	}
 }

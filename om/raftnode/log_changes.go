@@ -85,12 +85,18 @@ func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
 
 // Unpack creates a table in dir from a backup with its changes, and returns its position.
 func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
+	return UnpackInSteps(dir, backup, nil)
+}
+
+// UnpackInSteps is like Unpack. Unless step is nil, it also passes a view to step after the export and after each
+// record of changes. An error of step ends the work.
+func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (index, term uint64, err error) {
 	backup = &roomGuard{Reader: backup, dir: filepath.Dir(dir)}
 	in := bufio.NewReaderSize(backup, 1<<20) // large enough that Import uses it, and so reads nothing of the changes
 	if index, term, err = table.Import(dir, in, table.Options{}); err != nil {
 		return 0, 0, err
 	}
-	if _, err := in.Peek(1); err == io.EOF {
+	if _, err := in.Peek(1); err == io.EOF && step == nil {
 		return index, term, nil
 	}
 	f, err := openFSM(dir, table.Options{}, ompb.Release{})
@@ -98,6 +104,11 @@ func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
 		return 0, 0, err
 	}
 	for err == nil {
+		if step != nil {
+			if err = f.view(step); err != nil {
+				break
+			}
+		}
 		err = recoverFaults(func() (err error) { index, err = f.replayChanges(in, index); return err })
 	}
 	if err == io.EOF {

@@ -18,14 +18,12 @@ const (
 	announcementWait = 2500 * time.Millisecond
 	gatewaysKept     = time.Hour // a gateway that has stopped can be named for this long
 	maxGateways      = 10_000
-	maxKeys          = 10_000
 )
 
 // Gateways holds the gateways that have announced themselves to a leader. The zero value is ready.
 type Gateways struct {
 	mu   sync.Mutex
 	byID map[string]announcement
-	keys map[string]time.Time // when each encryption key was last announced, by its fingerprint
 }
 
 type announcement struct {
@@ -38,7 +36,7 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.byID == nil {
-		g.byID, g.keys = map[string]announcement{}, map[string]time.Time{}
+		g.byID = map[string]announcement{}
 	}
 	id := "gateway " + a.Name + " " + a.BootId
 	if _, known := g.byID[id]; !known {
@@ -48,22 +46,6 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 		}
 	}
 	g.byID[id] = announcement{a, time.Now()}
-	for _, key := range a.EncryptionKeys {
-		if _, known := g.keys[key]; known || len(g.keys) < maxKeys {
-			g.keys[key] = time.Now()
-		}
-	}
-}
-
-// KeyAges returns how many nanoseconds ago each encryption key was last announced, also by a gateway that has stopped.
-func (g *Gateways) KeyAges() map[string]int64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	ages := map[string]int64{}
-	for key, at := range g.keys {
-		ages[key] = int64(time.Since(at))
-	}
-	return ages
 }
 
 // OlderThan returns the name of a running gateway whose release has a lower feature level, "" if there is none.
@@ -86,8 +68,8 @@ func (g *Gateways) Running(ctx context.Context, listening time.Time) (running []
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, a := range g.byID {
-		if time.Since(a.at) < 2*announcementWait {
+	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
+		if a := g.byID[id]; time.Since(a.at) < 2*announcementWait {
 			running = append(running, a.AnnounceGateway)
 		}
 	}

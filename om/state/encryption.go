@@ -50,7 +50,7 @@ func checkEncryption(b *ompb.BucketInfo, e *ompb.Encryption) error {
 	case len(e.Salt) > maxSalt || len(e.WrappedKey) > maxWrappedKey || len(e.Context) > maxCipherContext:
 		return ozerr.New(ozerr.InvalidRequest, "the encryption has a key, salt or context that is too long")
 	}
-	return checkShort(e.Kind, e.Algorithm, e.KeyId, e.CustomerKeyMd5)
+	return checkShort(e.Kind, e.Algorithm, e.KeyId, e.KeyChecksum, e.CustomerKeyMd5)
 }
 
 // checkEncryption checks an upload against the present settings of its bucket, which may have changed since the upload

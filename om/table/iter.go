@@ -46,13 +46,16 @@ func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *
 	}
 }
 
-// WrittenSince returns the rows of a view that were written after an index, and perhaps older ones. It reads only the
-// files that have such rows. Each key and value is valid until the next one.
+// IterSince iterates over the rows of a view that were written after an index, and perhaps older ones. It reads only
+// the files that have such rows.
+func (r Raw) IterSince(t *Txn, index uint64) *Iter {
+	// Without AllVersions, the rows that are left out are not taken for a gap in the table.
+	return t.iterWith(r.prefix, nil, badger.IteratorOptions{SinceTs: index})
+}
+
+// WrittenSince returns the rows of IterSince. Each key and value is valid until the next one.
 func (r Raw) WrittenSince(t *Txn, index uint64) iter.Seq2[[]byte, []byte] {
-	return func(yield func(key, value []byte) bool) {
-		// Without AllVersions, the rows that are left out are not taken for a gap in the table.
-		t.iterWith(r.prefix, nil, badger.IteratorOptions{SinceTs: index}).scan(nil, yield)
-	}
+	return func(yield func(key, value []byte) bool) { r.IterSince(t, index).scan(nil, yield) }
 }
 
 // scan passes the rows at and after a key to yield until that returns false, and closes the iterator.

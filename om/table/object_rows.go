@@ -322,6 +322,9 @@ func (k KeyTable) Move(t *Txn, row []byte, to KeyTable, toRow []byte) {
 // Iter returns an iterator over the rows with a prefix. DecodeHead decodes the fields of a listing.
 func (k KeyTable) Iter(t *Txn, prefix []byte) *Iter { return t.iter(k.rows.prefix, prefix) }
 
+// IterSince works like Raw.IterSince.
+func (k KeyTable) IterSince(t *Txn, index uint64) *Iter { return k.rows.IterSince(t, index) }
+
 // Name returns the key to which the current row of an Iter belongs.
 func (k KeyTable) Name(it *Iter) string { return k.name(it.Key()) }
 

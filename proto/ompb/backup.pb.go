@@ -30,13 +30,10 @@ type RestoreInfo struct {
 	TimeNs int64                  `protobuf:"varint,2,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"` // of the point
 	Bytes  uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // of all its blocks
 	// Until ResumeAfterRestore, the store sends no events, applies no lifecycle rules, and gives out no job leases.
-	Paused     bool     `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	AttackedNs int64    `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
-	Recovery   uint64   `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
-	LastPoints []string `protobuf:"bytes,7,rep,name=last_points,json=lastPoints,proto3" json:"last_points,omitempty"`  // the file of the last point of each lineage, when the store was restored
-	// The encryption keys that the objects need, as in AnnounceGateway. A key that the restore did not have is "id:".
-	NeededKeys    []string `protobuf:"bytes,8,rep,name=needed_keys,json=neededKeys,proto3" json:"needed_keys,omitempty"`
-	WrongKeys     []string `protobuf:"bytes,9,rep,name=wrong_keys,json=wrongKeys,proto3" json:"wrong_keys,omitempty"` // keys that have the id which an object names, but do not decrypt the object
+	Paused        bool     `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	AttackedNs    int64    `protobuf:"varint,5,opt,name=attacked_ns,json=attackedNs,proto3" json:"attacked_ns,omitempty"` // what was stored in the backup after this time is ignored; 0: nothing is
+	Recovery      uint64   `protobuf:"varint,6,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // that the restore has begun; the datanodes of earlier ones belong to the original
+	LastPoints    []string `protobuf:"bytes,7,rep,name=last_points,json=lastPoints,proto3" json:"last_points,omitempty"`  // the file of the last point of each lineage, when the store was restored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -120,20 +117,6 @@ func (x *RestoreInfo) GetLastPoints() []string {
 	return nil
 }
 
-func (x *RestoreInfo) GetNeededKeys() []string {
-	if x != nil {
-		return x.NeededKeys
-	}
-	return nil
-}
-
-func (x *RestoreInfo) GetWrongKeys() []string {
-	if x != nil {
-		return x.WrongKeys
-	}
-	return nil
-}
-
 // GetBackupState returns what a backup or a restore has to know of the store.
 type GetBackupState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -145,6 +128,7 @@ type GetBackupState struct {
 	Folder        *BackupFolder    `protobuf:"bytes,5,opt,name=folder,proto3" json:"folder,omitempty"`   // with an offer; unset: the backup is in a bucket
 	WantGateways  bool             `protobuf:"varint,6,opt,name=want_gateways,json=wantGateways,proto3" json:"want_gateways,omitempty"`
 	DataKeysFrom  *DataKeyPosition `protobuf:"bytes,7,opt,name=data_keys_from,json=dataKeysFrom,proto3" json:"data_keys_from,omitempty"` // if set, a page of data keys is wanted
+	KeyTrial      *KeyTrial        `protobuf:"bytes,8,opt,name=key_trial,json=keyTrial,proto3" json:"key_trial,omitempty"`               // the caller repeats it until it has the result
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,175 +212,9 @@ func (x *GetBackupState) GetDataKeysFrom() *DataKeyPosition {
 	return nil
 }
 
-// DataKey is the key of one object, wrapped with a key of the gateways or of Vault.
-type DataKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                // as in Encryption
-	KeyId         string                 `protobuf:"bytes,2,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"` // as in the key file, or VaultKeyID
-	Context       string                 `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
-	Wrapped       []byte                 `protobuf:"bytes,4,opt,name=wrapped,proto3" json:"wrapped,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DataKey) Reset() {
-	*x = DataKey{}
-	mi := &file_ompb_backup_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DataKey) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DataKey) ProtoMessage() {}
-
-func (x *DataKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[2]
+func (x *GetBackupState) GetKeyTrial() *KeyTrial {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DataKey.ProtoReflect.Descriptor instead.
-func (*DataKey) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *DataKey) GetKind() string {
-	if x != nil {
-		return x.Kind
-	}
-	return ""
-}
-
-func (x *DataKey) GetKeyId() string {
-	if x != nil {
-		return x.KeyId
-	}
-	return ""
-}
-
-func (x *DataKey) GetContext() string {
-	if x != nil {
-		return x.Context
-	}
-	return ""
-}
-
-func (x *DataKey) GetWrapped() []byte {
-	if x != nil {
-		return x.Wrapped
-	}
-	return nil
-}
-
-type DataKeyPosition struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Table         uint32                 `protobuf:"varint,1,opt,name=table,proto3" json:"table,omitempty"`
-	Row           []byte                 `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DataKeyPosition) Reset() {
-	*x = DataKeyPosition{}
-	mi := &file_ompb_backup_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DataKeyPosition) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DataKeyPosition) ProtoMessage() {}
-
-func (x *DataKeyPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DataKeyPosition.ProtoReflect.Descriptor instead.
-func (*DataKeyPosition) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *DataKeyPosition) GetTable() uint32 {
-	if x != nil {
-		return x.Table
-	}
-	return 0
-}
-
-func (x *DataKeyPosition) GetRow() []byte {
-	if x != nil {
-		return x.Row
-	}
-	return nil
-}
-
-type DataKeyPage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Keys          []*DataKey             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	Next          *DataKeyPosition       `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // unset after the last page
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DataKeyPage) Reset() {
-	*x = DataKeyPage{}
-	mi := &file_ompb_backup_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DataKeyPage) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DataKeyPage) ProtoMessage() {}
-
-func (x *DataKeyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DataKeyPage.ProtoReflect.Descriptor instead.
-func (*DataKeyPage) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *DataKeyPage) GetKeys() []*DataKey {
-	if x != nil {
-		return x.Keys
-	}
-	return nil
-}
-
-func (x *DataKeyPage) GetNext() *DataKeyPosition {
-	if x != nil {
-		return x.Next
+		return x.KeyTrial
 	}
 	return nil
 }
@@ -413,7 +231,7 @@ type BackupFolder struct {
 
 func (x *BackupFolder) Reset() {
 	*x = BackupFolder{}
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +243,7 @@ func (x *BackupFolder) String() string {
 func (*BackupFolder) ProtoMessage() {}
 
 func (x *BackupFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[5]
+	mi := &file_ompb_backup_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +256,7 @@ func (x *BackupFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFolder.ProtoReflect.Descriptor instead.
 func (*BackupFolder) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *BackupFolder) GetPath() string {
@@ -475,7 +293,7 @@ type OriginalInquiry struct {
 
 func (x *OriginalInquiry) Reset() {
 	*x = OriginalInquiry{}
-	mi := &file_ompb_backup_proto_msgTypes[6]
+	mi := &file_ompb_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +305,7 @@ func (x *OriginalInquiry) String() string {
 func (*OriginalInquiry) ProtoMessage() {}
 
 func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[6]
+	mi := &file_ompb_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +318,7 @@ func (x *OriginalInquiry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OriginalInquiry.ProtoReflect.Descriptor instead.
 func (*OriginalInquiry) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *OriginalInquiry) GetId() string {
@@ -525,32 +343,30 @@ func (x *OriginalInquiry) GetObjection() string {
 }
 
 type BackupState struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Restore   *RestoreInfo           `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`                       // unset: the store was never restored
-	Restoring bool                   `protobuf:"varint,2,opt,name=restoring,proto3" json:"restoring,omitempty"`                  // some blocks may be only in the backup
-	BytesLeft uint64                 `protobuf:"varint,3,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"` // of those
-	Trial     bool                   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`                          // they are not copied to the disks
-	Trouble   string                 `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`                       // why they cannot be read now
-	SecretKey []byte                 `protobuf:"bytes,6,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`  // secure mode, if wanted
-	KeptNs    int64                  `protobuf:"varint,7,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`          // how long om keeps a freed block without KeepBlocks
-	Cluster   string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Recovery  uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
-	PurgedNs  int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
-	Lacking   bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
-	Checking  bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
-	Inquiry   *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
-	Gateways  []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted
-	DataKeys  *DataKeyPage           `protobuf:"bytes,15,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`  // if wanted
-	// How long ago a gateway has last announced each encryption key to this leader, by the fingerprint of the key.
-	KeyAgesNs     map[string]int64 `protobuf:"bytes,16,rep,name=key_ages_ns,json=keyAgesNs,proto3" json:"key_ages_ns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	LeadingNs     int64            `protobuf:"varint,17,opt,name=leading_ns,json=leadingNs,proto3" json:"leading_ns,omitempty"` // for how long this leader has received announcements
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Restore       *RestoreInfo           `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`                       // unset: the store was never restored
+	Restoring     bool                   `protobuf:"varint,2,opt,name=restoring,proto3" json:"restoring,omitempty"`                  // some blocks may be only in the backup
+	BytesLeft     uint64                 `protobuf:"varint,3,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"` // of those
+	Trial         bool                   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`                          // they are not copied to the disks
+	Trouble       string                 `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`                       // why they cannot be read now
+	SecretKey     []byte                 `protobuf:"bytes,6,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`  // secure mode, if wanted
+	KeptNs        int64                  `protobuf:"varint,7,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`          // how long om keeps a freed block without KeepBlocks
+	Cluster       string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
+	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
+	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
+	Inquiry       *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
+	Gateways      []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted
+	DataKeys      *DataKeyPage           `protobuf:"bytes,15,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`  // if wanted
+	KeyTrial      *KeyTrialResult        `protobuf:"bytes,18,opt,name=key_trial,json=keyTrial,proto3" json:"key_trial,omitempty"`  // unset until the gateways have answered
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupState) Reset() {
 	*x = BackupState{}
-	mi := &file_ompb_backup_proto_msgTypes[7]
+	mi := &file_ompb_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +378,7 @@ func (x *BackupState) String() string {
 func (*BackupState) ProtoMessage() {}
 
 func (x *BackupState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[7]
+	mi := &file_ompb_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +391,7 @@ func (x *BackupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
 func (*BackupState) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{7}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupState) GetRestore() *RestoreInfo {
@@ -683,18 +499,11 @@ func (x *BackupState) GetDataKeys() *DataKeyPage {
 	return nil
 }
 
-func (x *BackupState) GetKeyAgesNs() map[string]int64 {
+func (x *BackupState) GetKeyTrial() *KeyTrialResult {
 	if x != nil {
-		return x.KeyAgesNs
+		return x.KeyTrial
 	}
 	return nil
-}
-
-func (x *BackupState) GetLeadingNs() int64 {
-	if x != nil {
-		return x.LeadingNs
-	}
-	return 0
 }
 
 // ResumeAfterRestore ends the pause of a restored store.
@@ -706,7 +515,7 @@ type ResumeAfterRestore struct {
 
 func (x *ResumeAfterRestore) Reset() {
 	*x = ResumeAfterRestore{}
-	mi := &file_ompb_backup_proto_msgTypes[8]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +527,7 @@ func (x *ResumeAfterRestore) String() string {
 func (*ResumeAfterRestore) ProtoMessage() {}
 
 func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[8]
+	mi := &file_ompb_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +540,7 @@ func (x *ResumeAfterRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeAfterRestore.ProtoReflect.Descriptor instead.
 func (*ResumeAfterRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{8}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{5}
 }
 
 // BackupNeeds is the row that says what the store needs from its backup.
@@ -745,7 +554,7 @@ type BackupNeeds struct {
 
 func (x *BackupNeeds) Reset() {
 	*x = BackupNeeds{}
-	mi := &file_ompb_backup_proto_msgTypes[9]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +566,7 @@ func (x *BackupNeeds) String() string {
 func (*BackupNeeds) ProtoMessage() {}
 
 func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[9]
+	mi := &file_ompb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +579,7 @@ func (x *BackupNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupNeeds.ProtoReflect.Descriptor instead.
 func (*BackupNeeds) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{9}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupNeeds) GetContinuous() bool {
@@ -797,7 +606,7 @@ type ExpectBackup struct {
 
 func (x *ExpectBackup) Reset() {
 	*x = ExpectBackup{}
-	mi := &file_ompb_backup_proto_msgTypes[10]
+	mi := &file_ompb_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +618,7 @@ func (x *ExpectBackup) String() string {
 func (*ExpectBackup) ProtoMessage() {}
 
 func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_backup_proto_msgTypes[10]
+	mi := &file_ompb_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +631,7 @@ func (x *ExpectBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectBackup.ProtoReflect.Descriptor instead.
 func (*ExpectBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_backup_proto_rawDescGZIP(), []int{10}
+	return file_ompb_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExpectBackup) GetContinuous() bool {
@@ -836,7 +645,7 @@ var File_ompb_backup_proto protoreflect.FileDescriptor
 
 const file_ompb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/backup.proto\x12\bozone.om\x1a\x11ompb/safety.proto\"\x88\x02\n" +
+	"\x11ompb/backup.proto\x12\bozone.om\x1a\x14ompb/data_keys.proto\x1a\x11ompb/safety.proto\"\xd4\x01\n" +
 	"\vRestoreInfo\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x14\n" +
@@ -846,11 +655,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"attackedNs\x12\x1a\n" +
 	"\brecovery\x18\x06 \x01(\x04R\brecovery\x12\x1f\n" +
 	"\vlast_points\x18\a \x03(\tR\n" +
-	"lastPoints\x12\x1f\n" +
-	"\vneeded_keys\x18\b \x03(\tR\n" +
-	"neededKeys\x12\x1d\n" +
-	"\n" +
-	"wrong_keys\x18\t \x03(\tR\twrongKeys\"\xb3\x02\n" +
+	"lastPointsJ\x04\b\b\x10\tJ\x04\b\t\x10\n" +
+	"\"\xe4\x02\n" +
 	"\x0eGetBackupState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
@@ -858,18 +664,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\ainquiry\x18\x04 \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x12.\n" +
 	"\x06folder\x18\x05 \x01(\v2\x16.ozone.om.BackupFolderR\x06folder\x12#\n" +
 	"\rwant_gateways\x18\x06 \x01(\bR\fwantGateways\x12?\n" +
-	"\x0edata_keys_from\x18\a \x01(\v2\x19.ozone.om.DataKeyPositionR\fdataKeysFrom\"h\n" +
-	"\aDataKey\x12\x12\n" +
-	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x15\n" +
-	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x18\n" +
-	"\acontext\x18\x03 \x01(\tR\acontext\x12\x18\n" +
-	"\awrapped\x18\x04 \x01(\fR\awrapped\"9\n" +
-	"\x0fDataKeyPosition\x12\x14\n" +
-	"\x05table\x18\x01 \x01(\rR\x05table\x12\x10\n" +
-	"\x03row\x18\x02 \x01(\fR\x03row\"c\n" +
-	"\vDataKeyPage\x12%\n" +
-	"\x04keys\x18\x01 \x03(\v2\x11.ozone.om.DataKeyR\x04keys\x12-\n" +
-	"\x04next\x18\x02 \x01(\v2\x19.ozone.om.DataKeyPositionR\x04next\"S\n" +
+	"\x0edata_keys_from\x18\a \x01(\v2\x19.ozone.om.DataKeyPositionR\fdataKeysFrom\x12/\n" +
+	"\tkey_trial\x18\b \x01(\v2\x12.ozone.om.KeyTrialR\bkeyTrial\"S\n" +
 	"\fBackupFolder\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x17\n" +
@@ -877,7 +673,7 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\x0fOriginalInquiry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\banswered\x18\x02 \x01(\bR\banswered\x12\x1c\n" +
-	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xaf\x05\n" +
+	"\tobjection\x18\x03 \x01(\tR\tobjection\"\xcf\x04\n" +
 	"\vBackupState\x12/\n" +
 	"\arestore\x18\x01 \x01(\v2\x15.ozone.om.RestoreInfoR\arestore\x12\x1c\n" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x1d\n" +
@@ -896,13 +692,8 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\bchecking\x18\f \x01(\bR\bchecking\x123\n" +
 	"\ainquiry\x18\r \x01(\v2\x19.ozone.om.OriginalInquiryR\ainquiry\x125\n" +
 	"\bgateways\x18\x0e \x03(\v2\x19.ozone.om.AnnounceGatewayR\bgateways\x122\n" +
-	"\tdata_keys\x18\x0f \x01(\v2\x15.ozone.om.DataKeyPageR\bdataKeys\x12D\n" +
-	"\vkey_ages_ns\x18\x10 \x03(\v2$.ozone.om.BackupState.KeyAgesNsEntryR\tkeyAgesNs\x12\x1d\n" +
-	"\n" +
-	"leading_ns\x18\x11 \x01(\x03R\tleadingNs\x1a<\n" +
-	"\x0eKeyAgesNsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x14\n" +
+	"\tdata_keys\x18\x0f \x01(\v2\x15.ozone.om.DataKeyPageR\bdataKeys\x125\n" +
+	"\tkey_trial\x18\x12 \x01(\v2\x18.ozone.om.KeyTrialResultR\bkeyTrialJ\x04\b\x10\x10\x11J\x04\b\x11\x10\x12\"\x14\n" +
 	"\x12ResumeAfterRestore\"J\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
@@ -926,38 +717,37 @@ func file_ompb_backup_proto_rawDescGZIP() []byte {
 	return file_ompb_backup_proto_rawDescData
 }
 
-var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_ompb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_ompb_backup_proto_goTypes = []any{
 	(*RestoreInfo)(nil),        // 0: ozone.om.RestoreInfo
 	(*GetBackupState)(nil),     // 1: ozone.om.GetBackupState
-	(*DataKey)(nil),            // 2: ozone.om.DataKey
-	(*DataKeyPosition)(nil),    // 3: ozone.om.DataKeyPosition
-	(*DataKeyPage)(nil),        // 4: ozone.om.DataKeyPage
-	(*BackupFolder)(nil),       // 5: ozone.om.BackupFolder
-	(*OriginalInquiry)(nil),    // 6: ozone.om.OriginalInquiry
-	(*BackupState)(nil),        // 7: ozone.om.BackupState
-	(*ResumeAfterRestore)(nil), // 8: ozone.om.ResumeAfterRestore
-	(*BackupNeeds)(nil),        // 9: ozone.om.BackupNeeds
-	(*ExpectBackup)(nil),       // 10: ozone.om.ExpectBackup
-	nil,                        // 11: ozone.om.BackupState.KeyAgesNsEntry
-	(*AnnounceGateway)(nil),    // 12: ozone.om.AnnounceGateway
+	(*BackupFolder)(nil),       // 2: ozone.om.BackupFolder
+	(*OriginalInquiry)(nil),    // 3: ozone.om.OriginalInquiry
+	(*BackupState)(nil),        // 4: ozone.om.BackupState
+	(*ResumeAfterRestore)(nil), // 5: ozone.om.ResumeAfterRestore
+	(*BackupNeeds)(nil),        // 6: ozone.om.BackupNeeds
+	(*ExpectBackup)(nil),       // 7: ozone.om.ExpectBackup
+	(*DataKeyPosition)(nil),    // 8: ozone.om.DataKeyPosition
+	(*KeyTrial)(nil),           // 9: ozone.om.KeyTrial
+	(*AnnounceGateway)(nil),    // 10: ozone.om.AnnounceGateway
+	(*DataKeyPage)(nil),        // 11: ozone.om.DataKeyPage
+	(*KeyTrialResult)(nil),     // 12: ozone.om.KeyTrialResult
 }
 var file_ompb_backup_proto_depIdxs = []int32{
-	6,  // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	5,  // 1: ozone.om.GetBackupState.folder:type_name -> ozone.om.BackupFolder
-	3,  // 2: ozone.om.GetBackupState.data_keys_from:type_name -> ozone.om.DataKeyPosition
-	2,  // 3: ozone.om.DataKeyPage.keys:type_name -> ozone.om.DataKey
-	3,  // 4: ozone.om.DataKeyPage.next:type_name -> ozone.om.DataKeyPosition
-	0,  // 5: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
-	6,  // 6: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
-	12, // 7: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
-	4,  // 8: ozone.om.BackupState.data_keys:type_name -> ozone.om.DataKeyPage
-	11, // 9: ozone.om.BackupState.key_ages_ns:type_name -> ozone.om.BackupState.KeyAgesNsEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	3,  // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	2,  // 1: ozone.om.GetBackupState.folder:type_name -> ozone.om.BackupFolder
+	8,  // 2: ozone.om.GetBackupState.data_keys_from:type_name -> ozone.om.DataKeyPosition
+	9,  // 3: ozone.om.GetBackupState.key_trial:type_name -> ozone.om.KeyTrial
+	0,  // 4: ozone.om.BackupState.restore:type_name -> ozone.om.RestoreInfo
+	3,  // 5: ozone.om.BackupState.inquiry:type_name -> ozone.om.OriginalInquiry
+	10, // 6: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
+	11, // 7: ozone.om.BackupState.data_keys:type_name -> ozone.om.DataKeyPage
+	12, // 8: ozone.om.BackupState.key_trial:type_name -> ozone.om.KeyTrialResult
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_ompb_backup_proto_init() }
@@ -965,6 +755,7 @@ func file_ompb_backup_proto_init() {
 	if File_ompb_backup_proto != nil {
 		return
 	}
+	file_ompb_data_keys_proto_init()
 	file_ompb_safety_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -972,7 +763,7 @@ func file_ompb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_backup_proto_rawDesc), len(file_ompb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2363,6 +2363,7 @@ type Response struct {
 	//	*Response_Usage
 	//	*Response_Status
 	//	*Response_StopAnswer
+	//	*Response_KeyTrial
 	//	*Response_JobLease
 	//	*Response_Targets
 	//	*Response_Unsent
@@ -2714,6 +2715,15 @@ func (x *Response) GetStopAnswer() *StopAnswer {
 	return nil
 }
 
+func (x *Response) GetKeyTrial() *KeyTrial {
+	if x != nil {
+		if x, ok := x.Result.(*Response_KeyTrial); ok {
+			return x.KeyTrial
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetJobLease() *JobLease {
 	if x != nil {
 		if x, ok := x.Result.(*Response_JobLease); ok {
@@ -2972,6 +2982,10 @@ type Response_StopAnswer struct {
 	StopAnswer *StopAnswer `protobuf:"bytes,900,opt,name=stop_answer,json=stopAnswer,proto3,oneof"`
 }
 
+type Response_KeyTrial struct {
+	KeyTrial *KeyTrial `protobuf:"bytes,901,opt,name=key_trial,json=keyTrial,proto3,oneof"` // AnnounceGateway
+}
+
 type Response_JobLease struct {
 	JobLease *JobLease `protobuf:"bytes,200,opt,name=job_lease,json=jobLease,proto3,oneof"`
 }
@@ -3091,6 +3105,8 @@ func (*Response_Usage) isResponse_Result() {}
 func (*Response_Status) isResponse_Result() {}
 
 func (*Response_StopAnswer) isResponse_Result() {}
+
+func (*Response_KeyTrial) isResponse_Result() {}
 
 func (*Response_JobLease) isResponse_Result() {}
 
@@ -6416,6 +6432,7 @@ type Encryption struct {
 	Salt           []byte                 `protobuf:"bytes,8,opt,name=salt,proto3" json:"salt,omitempty"`       // of an object without parts
 	Context        string                 `protobuf:"bytes,9,opt,name=context,proto3" json:"context,omitempty"` // x-amz-server-side-encryption-context, as given
 	BucketKey      bool                   `protobuf:"varint,10,opt,name=bucket_key,json=bucketKey,proto3" json:"bucket_key,omitempty"`
+	KeyChecksum    string                 `protobuf:"bytes,11,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"` // tells apart two keys of the gateways that were given the same id
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -6518,6 +6535,13 @@ func (x *Encryption) GetBucketKey() bool {
 		return x.BucketKey
 	}
 	return false
+}
+
+func (x *Encryption) GetKeyChecksum() string {
+	if x != nil {
+		return x.KeyChecksum
+	}
+	return ""
 }
 
 // Condition is evaluated by the state machine, so only one of several concurrent writers
@@ -20281,7 +20305,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xe2A\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xe2A\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -20460,7 +20484,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xf9\x12\n" +
+	"\x05LOCAL\x10\x05\"\xad\x13\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -20499,6 +20523,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x128\n" +
 	"\vstop_answer\x18\x84\a \x01(\v2\x14.ozone.om.StopAnswerH\x00R\n" +
 	"stopAnswer\x122\n" +
+	"\tkey_trial\x18\x85\a \x01(\v2\x12.ozone.om.KeyTrialH\x00R\bkeyTrial\x122\n" +
 	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x129\n" +
 	"\atargets\x18\xc9\x01 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargets\x12/\n" +
 	"\x06unsent\x18\xca\x01 \x01(\v2\x14.ozone.om.UnsentListH\x00R\x06unsent\x121\n" +
@@ -20837,7 +20862,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tetag_hash\x18\x03 \x01(\fR\betagHash\":\n" +
 	"\tRetention\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x19\n" +
-	"\buntil_ns\x18\x02 \x01(\x03R\auntilNs\"\x9f\x02\n" +
+	"\buntil_ns\x18\x02 \x01(\x03R\auntilNs\"\xc2\x02\n" +
 	"\n" +
 	"Encryption\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
@@ -20852,7 +20877,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\acontext\x18\t \x01(\tR\acontext\x12\x1d\n" +
 	"\n" +
 	"bucket_key\x18\n" +
-	" \x01(\bR\tbucketKey\"\xcb\x02\n" +
+	" \x01(\bR\tbucketKey\x12!\n" +
+	"\fkey_checksum\x18\v \x01(\tR\vkeyChecksum\"\xcb\x02\n" +
 	"\tCondition\x12\x19\n" +
 	"\bif_match\x18\x01 \x03(\tR\aifMatch\x12\"\n" +
 	"\rif_none_match\x18\x02 \x03(\tR\vifNoneMatch\x12/\n" +
@@ -22430,22 +22456,23 @@ var file_ompb_om_proto_goTypes = []any{
 	(*commonpb.Error)(nil),            // 244: ozone.common.Error
 	(*BackupState)(nil),               // 245: ozone.om.BackupState
 	(*StopAnswer)(nil),                // 246: ozone.om.StopAnswer
-	(*JobLease)(nil),                  // 247: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 248: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 249: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 250: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 251: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 252: ozone.common.Block
-	(*commonpb.Node)(nil),             // 253: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 254: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 255: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 256: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 257: ozone.om.Safety
-	(*JobStatus)(nil),                 // 258: ozone.om.JobStatus
-	(*Finding)(nil),                   // 259: ozone.om.Finding
-	(*Place)(nil),                     // 260: ozone.om.Place
-	(*ReplicationRule)(nil),           // 261: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 262: google.protobuf.FieldOptions
+	(*KeyTrial)(nil),                  // 247: ozone.om.KeyTrial
+	(*JobLease)(nil),                  // 248: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 249: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 250: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 251: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 252: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 253: ozone.common.Block
+	(*commonpb.Node)(nil),             // 254: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 255: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 256: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 257: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 258: ozone.om.Safety
+	(*JobStatus)(nil),                 // 259: ozone.om.JobStatus
+	(*Finding)(nil),                   // 260: ozone.om.Finding
+	(*Place)(nil),                     // 261: ozone.om.Place
+	(*ReplicationRule)(nil),           // 262: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 263: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -22593,287 +22620,288 @@ var file_ompb_om_proto_depIdxs = []int32{
 	20,  // 142: ozone.om.Response.usage:type_name -> ozone.om.Usage
 	108, // 143: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
 	246, // 144: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	247, // 145: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	248, // 146: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	249, // 147: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 148: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	172, // 149: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	169, // 150: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	177, // 151: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	179, // 152: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	188, // 153: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	187, // 154: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	191, // 155: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	203, // 156: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	206, // 157: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	250, // 158: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 159: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 160: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 161: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 162: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 163: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 164: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 165: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 166: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 167: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 168: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	213, // 169: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 170: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	167, // 171: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	195, // 172: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 173: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 174: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 175: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 176: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 177: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 178: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 179: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 180: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 181: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 182: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 183: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	189, // 184: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 185: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	251, // 186: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	214, // 187: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 188: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	215, // 189: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 190: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 191: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	216, // 192: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 193: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 194: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	217, // 195: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	218, // 196: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	219, // 197: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 198: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	212, // 199: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 200: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 201: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	252, // 202: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 203: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 204: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 205: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 206: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 207: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	204, // 208: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 209: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 210: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 211: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	252, // 212: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 213: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 214: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 215: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 216: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 217: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	166, // 218: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 219: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 220: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	220, // 221: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	253, // 222: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	254, // 223: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 224: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 225: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 226: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 227: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 228: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 229: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 230: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 231: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 232: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	244, // 233: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 234: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 235: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 236: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 237: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 238: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 239: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 240: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 241: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 242: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	166, // 243: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 244: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 245: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 246: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 247: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	221, // 248: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 249: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 250: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 251: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 252: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 253: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 254: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 255: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 256: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 257: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 258: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 259: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 260: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 261: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 262: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 263: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	199, // 264: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 265: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 266: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 267: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	252, // 268: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 269: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	252, // 270: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 271: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 272: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 273: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 274: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 275: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 276: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 277: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 278: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 279: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 280: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 281: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	222, // 282: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	78,  // 283: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	255, // 284: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	253, // 285: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	254, // 286: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	255, // 287: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	255, // 288: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	252, // 289: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	256, // 290: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 291: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	254, // 292: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	256, // 293: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 294: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 295: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	253, // 296: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 297: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	223, // 298: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 299: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	224, // 300: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	225, // 301: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	226, // 302: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 303: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 304: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 305: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 306: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 307: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 308: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 309: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	227, // 310: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	228, // 311: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 312: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	255, // 313: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 314: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 315: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 316: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	253, // 317: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 318: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 319: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 320: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	257, // 321: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	112, // 322: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 323: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 324: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	258, // 325: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 326: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 327: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 328: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 329: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 330: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	259, // 331: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	260, // 332: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 333: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 334: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	254, // 335: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	256, // 336: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	253, // 337: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	254, // 338: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	142, // 339: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	255, // 340: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	143, // 341: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	148, // 342: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 343: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	156, // 344: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	155, // 345: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	155, // 346: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	161, // 347: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 348: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 349: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	162, // 350: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	189, // 351: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 352: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	169, // 353: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	170, // 354: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 355: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	166, // 356: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	166, // 357: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	174, // 358: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	173, // 359: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	173, // 360: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	173, // 361: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	173, // 362: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	173, // 363: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	175, // 364: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 365: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	244, // 366: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	175, // 367: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 368: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 369: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	244, // 370: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 371: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 372: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	166, // 373: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 374: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 375: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 376: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 377: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	188, // 378: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 379: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 380: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	166, // 381: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	192, // 382: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 383: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 384: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 385: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	166, // 386: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 387: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	194, // 388: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	194, // 389: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 390: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 391: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	214, // 392: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	248, // 393: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	199, // 394: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	200, // 395: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 396: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	166, // 397: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	166, // 398: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	229, // 399: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	230, // 400: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	199, // 401: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 402: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 403: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	231, // 404: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 405: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	232, // 406: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 407: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	189, // 408: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 409: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	261, // 410: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 411: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 412: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 413: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	244, // 414: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	199, // 415: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	204, // 416: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	204, // 417: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	262, // 418: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	262, // 419: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 420: ozone.om.operation:type_name -> ozone.om.Operation
-	421, // [421:421] is the sub-list for method output_type
-	421, // [421:421] is the sub-list for method input_type
-	420, // [420:421] is the sub-list for extension type_name
-	418, // [418:420] is the sub-list for extension extendee
-	0,   // [0:418] is the sub-list for field type_name
+	247, // 145: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	248, // 146: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	249, // 147: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	250, // 148: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	126, // 149: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	172, // 150: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	169, // 151: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	177, // 152: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	179, // 153: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	188, // 154: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	187, // 155: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	191, // 156: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	203, // 157: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	206, // 158: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	251, // 159: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 160: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 161: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 162: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 163: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 164: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 165: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 166: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 167: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 168: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 169: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	213, // 170: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 171: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	167, // 172: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	195, // 173: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 174: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 175: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 176: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 177: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 178: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 179: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 180: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 181: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 182: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 183: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 184: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	189, // 185: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 186: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	252, // 187: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	214, // 188: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 189: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	215, // 190: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 191: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 192: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	216, // 193: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 194: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 195: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	217, // 196: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	218, // 197: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	219, // 198: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 199: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	212, // 200: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 201: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 202: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	253, // 203: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 204: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 205: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 206: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 207: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 208: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	204, // 209: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 210: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 211: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 212: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	253, // 213: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 214: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 215: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 216: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 217: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 218: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	166, // 219: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 220: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 221: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	220, // 222: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	254, // 223: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	255, // 224: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	14,  // 225: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 226: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 227: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 228: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 229: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 230: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	57,  // 231: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 232: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	59,  // 233: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	244, // 234: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 235: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 236: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 237: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 238: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 239: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 240: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 241: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 242: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 243: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	166, // 244: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 245: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 246: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 247: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 248: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	221, // 249: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 250: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 251: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 252: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 253: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 254: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 255: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 256: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 257: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 258: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 259: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 260: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 261: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 262: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 263: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 264: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	199, // 265: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 266: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 267: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 268: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	253, // 269: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 270: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	253, // 271: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 272: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	69,  // 273: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	66,  // 274: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 275: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 276: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 277: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 278: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 279: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 280: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 281: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	66,  // 282: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	222, // 283: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	78,  // 284: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	256, // 285: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	254, // 286: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	255, // 287: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	256, // 288: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	256, // 289: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	253, // 290: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	257, // 291: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	83,  // 292: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	255, // 293: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	257, // 294: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	82,  // 295: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	88,  // 296: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	254, // 297: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	90,  // 298: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	223, // 299: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	99,  // 300: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	224, // 301: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	225, // 302: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	226, // 303: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	99,  // 304: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	91,  // 305: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	93,  // 306: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	94,  // 307: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	94,  // 308: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	94,  // 309: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	94,  // 310: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	227, // 311: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	228, // 312: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	97,  // 313: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	256, // 314: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 315: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	99,  // 316: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	82,  // 317: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	254, // 318: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	104, // 319: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	103, // 320: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 321: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	258, // 322: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	112, // 323: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	111, // 324: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	93,  // 325: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	259, // 326: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	109, // 327: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 328: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	112, // 329: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	121, // 330: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	116, // 331: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	260, // 332: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	261, // 333: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 334: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	121, // 335: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	255, // 336: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	257, // 337: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	254, // 338: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	255, // 339: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	142, // 340: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	256, // 341: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	143, // 342: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	148, // 343: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 344: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	156, // 345: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	155, // 346: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	155, // 347: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	161, // 348: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 349: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 350: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	162, // 351: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	189, // 352: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 353: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	169, // 354: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	170, // 355: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 356: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	166, // 357: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	166, // 358: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	174, // 359: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	173, // 360: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	173, // 361: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	173, // 362: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	173, // 363: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	173, // 364: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	175, // 365: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 366: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	244, // 367: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	175, // 368: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 369: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 370: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	244, // 371: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 372: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 373: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	166, // 374: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 375: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 376: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 377: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 378: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	188, // 379: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 380: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	166, // 381: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	166, // 382: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	192, // 383: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 384: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 385: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 386: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	166, // 387: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 388: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	194, // 389: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	194, // 390: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 391: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 392: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	214, // 393: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	249, // 394: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	199, // 395: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	200, // 396: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 397: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	166, // 398: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	166, // 399: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	229, // 400: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	230, // 401: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	199, // 402: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 403: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 404: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	231, // 405: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 406: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	232, // 407: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 408: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	189, // 409: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 410: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	262, // 411: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 412: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	98,  // 413: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	94,  // 414: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	244, // 415: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	199, // 416: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	204, // 417: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	204, // 418: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	263, // 419: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	263, // 420: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 421: ozone.om.operation:type_name -> ozone.om.Operation
+	422, // [422:422] is the sub-list for method output_type
+	422, // [422:422] is the sub-list for method input_type
+	421, // [421:422] is the sub-list for extension type_name
+	419, // [419:421] is the sub-list for extension extendee
+	0,   // [0:419] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22884,6 +22912,7 @@ func file_ompb_om_proto_init() {
 	file_ompb_backup_proto_init()
 	file_ompb_bucket_replication_proto_init()
 	file_ompb_check_proto_init()
+	file_ompb_data_keys_proto_init()
 	file_ompb_jobs_proto_init()
 	file_ompb_safety_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
@@ -23032,6 +23061,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Usage)(nil),
 		(*Response_Status)(nil),
 		(*Response_StopAnswer)(nil),
+		(*Response_KeyTrial)(nil),
 		(*Response_JobLease)(nil),
 		(*Response_Targets)(nil),
 		(*Response_Unsent)(nil),

@@ -323,7 +323,7 @@ type AnnounceGateway struct {
 	FeatureLevel   uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`      // of its release
 	Machine        string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                                     // its setting mini.machine.name
 	EncryptionKeys []string               `protobuf:"bytes,5,rep,name=encryption_keys,json=encryptionKeys,proto3" json:"encryption_keys,omitempty"` // the id and the checksum of each of its keys of server-side encryption
-	HasVault       bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                  // it is configured to use Vault
+	Answer         *KeyTrialAnswer        `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`                                       // to a KeyTrial in the response to an earlier announcement
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -393,11 +393,11 @@ func (x *AnnounceGateway) GetEncryptionKeys() []string {
 	return nil
 }
 
-func (x *AnnounceGateway) GetHasVault() bool {
+func (x *AnnounceGateway) GetAnswer() *KeyTrialAnswer {
 	if x != nil {
-		return x.HasVault
+		return x.Answer
 	}
-	return false
+	return nil
 }
 
 // Place is where an om keeps its metadata.
@@ -465,7 +465,7 @@ var File_ompb_safety_proto protoreflect.FileDescriptor
 
 const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
-	"\x11ompb/safety.proto\x12\bozone.om\"\x97\x03\n" +
+	"\x11ompb/safety.proto\x12\bozone.om\x1a\x14ompb/data_keys.proto\"\x97\x03\n" +
 	"\x06Safety\x12\x18\n" +
 	"\asummary\x18\x01 \x01(\tR\asummary\x12\x18\n" +
 	"\aunknown\x18\x02 \x01(\bR\aunknown\x12)\n" +
@@ -491,14 +491,14 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
 	"neighbours\x18\x03 \x03(\tR\n" +
 	"neighbours\x12\x18\n" +
-	"\areasons\x18\x04 \x03(\tR\areasons\"\xc3\x01\n" +
+	"\areasons\x18\x04 \x03(\tR\areasons\"\xde\x01\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
 	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\x12\x18\n" +
 	"\amachine\x18\x04 \x01(\tR\amachine\x12'\n" +
-	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x12\x1b\n" +
-	"\thas_vault\x18\x06 \x01(\bR\bhasVault\"Y\n" +
+	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x120\n" +
+	"\x06answer\x18\a \x01(\v2\x18.ozone.om.KeyTrialAnswerR\x06answerJ\x04\b\x06\x10\a\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +
@@ -524,16 +524,18 @@ var file_ompb_safety_proto_goTypes = []any{
 	(*StopAnswer)(nil),      // 3: ozone.om.StopAnswer
 	(*AnnounceGateway)(nil), // 4: ozone.om.AnnounceGateway
 	(*Place)(nil),           // 5: ozone.om.Place
+	(*KeyTrialAnswer)(nil),  // 6: ozone.om.KeyTrialAnswer
 }
 var file_ompb_safety_proto_depIdxs = []int32{
 	1, // 0: ozone.om.Safety.store:type_name -> ozone.om.Tolerance
 	1, // 1: ozone.om.Safety.data:type_name -> ozone.om.Tolerance
 	1, // 2: ozone.om.Safety.metadata:type_name -> ozone.om.Tolerance
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	6, // 3: ozone.om.AnnounceGateway.answer:type_name -> ozone.om.KeyTrialAnswer
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_ompb_safety_proto_init() }
@@ -541,6 +543,7 @@ func file_ompb_safety_proto_init() {
 	if File_ompb_safety_proto != nil {
 		return
 	}
+	file_ompb_data_keys_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -31,6 +31,21 @@ type MasterKeys struct {
 	CustomerKeysOverHTTP bool `conf:"mini.s3g.sse.c.over.http"`
 }
 
+// Try returns why a data key cannot be unwrapped, or nil.
+func (m MasterKeys) Try(ctx context.Context, key client.DataKey) error {
+	if !key.InVault {
+		return m.ClusterKeys.Try(key.Kind, key.KeyID, key.Context, key.Wrapped)
+	}
+	if m.KMS == nil {
+		return errors.New("the gateway does not use Vault")
+	}
+	_, err := m.KMS.Unwrap(ctx, key.KeyID, key.Context, key.Wrapped)
+	if errors.Is(err, sse.ErrKMSKey) { // Vault has the same answer for both
+		return errors.New("the key is not in Vault, or another key has its name there")
+	}
+	return err
+}
+
 // Service encrypts and decrypts objects.
 type Service struct {
 	cfg    MasterKeys
@@ -83,6 +98,7 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 		}
 		e = client.Encryption{Kind: sse.KindS3, Algorithm: request.AlgorithmAES}
 		e.WrappedKey, e.KeyID = k.cfg.ClusterKeys.Wrap(key)
+		e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
 	default:
 		if err := k.canKMS(); err != nil {
 			return e, err
@@ -94,6 +110,7 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 			e.WrappedKey, e.KeyID, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
 		} else {
 			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(w.KeyID, w.context, key)
+			e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)
 		}
 	}
 	return e, kmsError(err)

@@ -21,7 +21,7 @@ func Absent(err error) bool {
 // Cluster is the part of the store that concerns its servers.
 type Cluster interface {
 	ReportProblems(ctx context.Context, source string, problems []client.Problem) error
-	AnnounceGateway(ctx context.Context, name, machine, bootID string, keys []string, vault bool) error
+	AnnounceGateway(ctx context.Context, a client.Announcement) (client.KeyTrial, error)
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)
 	Roles(ctx context.Context) (client.Roles, error)
 	Status(ctx context.Context) (client.ClusterStatus, error)

@@ -202,19 +202,25 @@ func (k *Keyring) UnwrapKMS(id, encryptionContext string, wrapped []byte) (DataK
 	return key, err == nil
 }
 
-// Try reports whether the keyring unwraps a data key, and returns the fingerprint of the key that it has tried, if any.
-func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) (fingerprint string, ok bool) {
+// Checksum returns the checksum of the key whose id Wrap or WrapKMS has returned. It is no secret.
+func (k *Keyring) Checksum(id string) string {
 	master, name := k.kmsKey(id)
+	return keyChecksum(name, master)
+}
+
+// Try returns why the keyring cannot unwrap a data key, or nil. The keyring may be nil.
+func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) error {
+	master, authenticated := k.kmsKey(id)
 	if master == nil {
-		return "", false
+		return errors.New("no key has this id")
 	}
 	if kind == KindKMS {
-		_, ok = k.UnwrapKMS(id, encryptionContext, wrapped)
-	} else {
-		_, err := Unwrap(master, KindS3, id, wrapped)
-		ok = err == nil
+		authenticated += " " + encryptionContext
 	}
-	return name + ":" + keyChecksum(name, master), ok
+	if _, err := Unwrap(master, kind, authenticated, wrapped); err != nil {
+		return errors.New("another key has this id")
+	}
+	return nil
 }
 
 // NoteMissing adds the id of a key to those that Missing returns. The keyring may be nil.

@@ -1,0 +1,123 @@
+package datakeys
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	keysPerTrial = 64
+	pollEvery    = 100 * time.Millisecond
+	// answerTimeout is how long a running gateway may take to answer. A call of Vault ends after ten seconds.
+	answerTimeout = 30 * time.Second
+)
+
+// ErrNoGateway is the error of Try if no gateway runs.
+var ErrNoGateway = errors.New("no gateway runs, so it is unknown whether the encrypted objects can be read")
+
+// Try has every running gateway unwrap the samples, and returns one failure for each encryption key that some gateway
+// cannot use. poll calls Trials.Poll on the leader. After an election, the new leader begins the current trial again.
+func Try(ctx context.Context, samples ompb.KeySamples,
+	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (failures []*ompb.KeyFailure, _ error) {
+	for keys := range slices.Chunk(samples.List(), keysPerTrial) {
+		question := &ompb.KeyTrial{Id: rand.Text(), Keys: keys}
+		result, err := poll(question)
+		for err == nil && result == nil && ticks.Sleep(ctx, pollEvery) {
+			result, err = poll(question)
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		if result.NoGateway {
+			return nil, ErrNoGateway
+		}
+		failures = append(failures, result.Failures...)
+	}
+	sameKey := func(a, b *ompb.KeyFailure) bool { return a.Key.WrappedBy() == b.Key.WrappedBy() }
+	return slices.CompactFunc(failures, sameKey), nil
+}
+
+// Trials holds a leader's questions to the gateways. om cannot call a gateway, so the questions and answers travel with
+// the announcements of the gateways. The zero value is ready.
+type Trials struct {
+	mu   sync.Mutex
+	byID map[string]*trial
+}
+
+type trial struct {
+	question *ompb.KeyTrial
+	began    time.Time
+	errors   map[gatewayID][]string // as in ompb.KeyTrialAnswer
+}
+
+type gatewayID struct{ name, bootID string }
+
+func idOf(gateway *ompb.AnnounceGateway) gatewayID { return gatewayID{gateway.Name, gateway.BootId} }
+
+// Exchange takes the answer in an announcement, if any. It returns a question that the gateway has yet to answer, or
+// nil.
+func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	maps.DeleteFunc(all.byID, func(_ string, t *trial) bool { return time.Since(t.began) > 2*answerTimeout })
+	if t := all.byID[gateway.Answer.GetId()]; t != nil && len(gateway.Answer.GetErrors()) == len(t.question.Keys) {
+		t.errors[idOf(gateway)] = gateway.Answer.GetErrors()
+	}
+	for _, t := range all.byID {
+		if _, answered := t.errors[idOf(gateway)]; !answered {
+			return t.question
+		}
+	}
+	return nil
+}
+
+// Poll begins a trial unless it has begun. It returns nil as long as one of the running gateways may still answer.
+func (all *Trials) Poll(question *ompb.KeyTrial, running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byID == nil {
+		all.byID = map[string]*trial{}
+	}
+	t := all.byID[question.Id]
+	if t == nil {
+		t = &trial{question, time.Now(), map[gatewayID][]string{}}
+		all.byID[question.Id] = t
+	}
+	for _, gateway := range running {
+		if _, answered := t.errors[idOf(gateway)]; answered {
+			continue
+		}
+		if time.Since(t.began) < answerTimeout {
+			return nil
+		}
+		t.errors[idOf(gateway)] = slices.Repeat([]string{"the gateway has not answered"}, len(t.question.Keys))
+	}
+	delete(all.byID, question.Id)
+	return t.result(running)
+}
+
+func (t *trial) result(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
+	result := &ompb.KeyTrialResult{NoGateway: len(running) == 0}
+	for i, key := range t.question.Keys {
+		failure := &ompb.KeyFailure{Key: key}
+		for _, gateway := range running {
+			if why := t.errors[idOf(gateway)][i]; why != "" {
+				failure.Gateways = append(failure.Gateways, gateway.Name)
+				failure.Error = cmp.Or(failure.Error, why)
+			}
+		}
+		if failure.Error != "" {
+			result.Failures = append(result.Failures, failure)
+		}
+	}
+	return result
+}

@@ -1,0 +1,73 @@
+package datakeys
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// answer lets a gateway answer the next question. The gateway unwraps all data keys but one.
+func answer(trials *Trials, gateway string, unreadable *ompb.DataKey) {
+	question := trials.Exchange(&ompb.AnnounceGateway{Name: gateway})
+	reply := &ompb.KeyTrialAnswer{Id: question.GetId(), Errors: make([]string, len(question.GetKeys()))}
+	if i := slices.Index(question.GetKeys(), unreadable); i >= 0 {
+		reply.Errors[i] = "wrong key"
+	}
+	trials.Exchange(&ompb.AnnounceGateway{Name: gateway, Answer: reply})
+}
+
+func TestTrialFindsTheOneKeyThatOneGatewayLacks(t *testing.T) {
+	for name, unreadable := range map[string]*ompb.DataKey{
+		"a namesake of a key":     {KeyId: "k", KeyChecksum: "other", WrittenNs: 50},
+		"a version in Vault":      {KeyId: "k", Wrapped: []byte("vault:v2:x"), WrittenNs: 50},
+		"an earlier key in Vault": {KeyId: "k", Wrapped: []byte("vault:v1:x"), WrittenNs: -1},
+		"a later key in Vault":    {KeyId: "k", Wrapped: []byte("vault:v1:x"), WrittenNs: 1000},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			samples := ompb.KeySamples{}
+			samples.Add(unreadable)
+			for i := range int64(2 * keysPerTrial) {
+				samples.Add(&ompb.DataKey{KeyId: fmt.Sprint(i)})
+				samples.Add(&ompb.DataKey{KeyId: "k", KeyChecksum: "sum", WrittenNs: i})
+				samples.Add(&ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:y"), WrittenNs: i})
+			}
+			trials, polls := new(Trials), 0
+			failures, err := Try(t.Context(), samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+				answer(trials, "good", nil)
+				switch polls++; polls % 10 {
+				case 3: // an election
+					trials = new(Trials)
+				case 7:
+					answer(trials, "slow", unreadable)
+				}
+				return trials.Poll(question, []*ompb.AnnounceGateway{{Name: "good"}, {Name: "slow"}}), nil
+			})
+			if err != nil || len(failures) != 1 || failures[0].Key != unreadable ||
+				!slices.Equal(failures[0].Gateways, []string{"slow"}) {
+				t.Errorf("%s: %v, %v", name, failures, err)
+			}
+		})
+	}
+}
+
+func TestTrialWithoutAnAnswerDoesNotPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		samples, trials := ompb.KeySamples{}, new(Trials)
+		samples.Add(&ompb.DataKey{KeyId: "k"})
+		var running []*ompb.AnnounceGateway
+		poll := func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+			return trials.Poll(question, running), nil
+		}
+		if _, err := Try(t.Context(), samples, poll); !errors.Is(err, ErrNoGateway) {
+			t.Errorf("without a gateway: %v", err)
+		}
+		running = []*ompb.AnnounceGateway{{Name: "silent"}}
+		if failures, err := Try(t.Context(), samples, poll); err != nil || len(failures) != 1 {
+			t.Errorf("with a silent gateway: %v, %v", failures, err)
+		}
+	})
+}
