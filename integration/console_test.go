@@ -595,6 +595,11 @@ func accessManagement(b *tab) (key, secret string) {
 	in("Members").waits("document.querySelector('section[aria-label=Members] li')?.innerText.includes(%s)", "carol")
 	in("Policies").choose("Add to policies", "uploads")
 	in("Policies").waits("document.querySelector('section[aria-label=Policies] li')?.innerText.includes(%s)", "uploads")
+	const attachedPolicies = "document.querySelectorAll('section[aria-label=Policies] li').length"
+	in("Policies").choose("Add to policies", "readonly")
+	b.waits(attachedPolicies+" === Number(%s)", "2")
+	in("Policies").click("Remove readonly")
+	b.waits(attachedPolicies+" === Number(%s)", "1")
 	b.shot("group")
 	b.click("carol")
 	b.sees("May this user…?")

@@ -192,7 +192,7 @@ func TestSingleSignOnUsesTheImportedBuiltInPolicy(t *testing.T) {
 	for setting, value := range map[string]string{"claim.name": "groups", "role.policy": "readwrite"} {
 		s, company, _ := startSignOn(t, setting, value)
 		s.expect(signOnRoot, "mb s/homes", true)
-		s.expect(signOnRoot, "admin policy create s readwrite-imported FILE", true)
+		s.importPolicies(map[string]string{"readwrite": authorsPolicy, "readwrite-imported": onHomes("Allow", "*")})
 		token := company.Token("k1", map[string]any{"groups": "readwrite", "email": "ann@example.com"})
 		keys := s.signOn(token, "").keys()
 		s.expect(keys, "cp FILE s/homes/ann@example.com/a", true)
@@ -200,24 +200,71 @@ func TestSingleSignOnUsesTheImportedBuiltInPolicy(t *testing.T) {
 	}
 }
 
-func TestSingleSignOnRefusesPoliciesThatWereNotImported(t *testing.T) {
-	t.Parallel()
-	s, company, _ := startSignOn(t, "claim.name", "groups")
-	export, file := api.NewIAM(), filepath.Join(t.TempDir(), "iam.zip")
-	for name, effect := range map[string]string{"readonly": "Allow", "interns": "Deny"} {
-		export.Policies[name] = []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "` + effect + `",
-			"Action": "s3:GetObject", "Resource": "arn:aws:s3:::homes/${jwt:groups}/*"}]}`)
+// onHomes returns a policy about all actions on some keys of the bucket "homes".
+func onHomes(effect, keys string) string {
+	return `{"Version": "2012-10-17", "Statement": [{"Effect": "` + effect + `",
+		"Action": "s3:*", "Resource": "arn:aws:s3:::homes/` + keys + `"}]}`
+}
+
+// importPolicies imports an export of MinIO that has these documents.
+func (s signOnStore) importPolicies(documents map[string]string) {
+	export, file := api.NewIAM(), filepath.Join(s.t.TempDir(), "iam.zip")
+	for name, document := range documents {
+		export.Policies[name] = []byte(document)
 	}
 	zipped, err := export.Zip()
-	check(t, err)
-	check(t, os.WriteFile(file, zipped, 0o600))
-	output, _ := s.mc(signOnRoot, "admin cluster iam import s "+file)
-	for groups, want := range map[string]string{
-		"readwrite": "", "readonly": "AccessDenied", "readwrite,interns": "AccessDenied",
+	check(s.t, err)
+	check(s.t, os.WriteFile(file, zipped, 0o600))
+	s.t.Log(s.mc(signOnRoot, "admin cluster iam import s "+file))
+}
+
+func TestSingleSignOnLosesNoDeny(t *testing.T) {
+	t.Parallel()
+	s, company, _ := startSignOn(t, "claim.name", "groups")
+	deny := onHomes("Deny", "*")
+	s.importPolicies(map[string]string{
+		"readonly": onHomes("Allow", "${jwt:groups}/*"), "interns": onHomes("Deny", "${jwt:groups}/*"),
+		"guests": deny, "org/temps": deny, "cn=a,ou=b": deny, "org/staff": onHomes("Allow", "*"),
+	})
+	also := func(group string) []string { return []string{"readwrite", group} }
+	for want, claims := range map[string][]any{
+		"": {"readwrite", "readwrite, guests", also("cn=a,ou=b"), also("cn=c,ou=b"), also("org/staff"), also("guest")},
+		"AccessDenied": {
+			"readonly", "readwrite,interns", "readwrite,cn=a,ou=b", "org/staff",
+			also("org/temps"), also("chess,guests"), also(" guests"), also("/guests"),
+		},
 	} {
-		if got := s.signOn(company.Token("k1", map[string]any{"groups": groups}), "").Code; got != want {
-			t.Errorf("%s: %q, want %q; the import printed: %s", groups, got, want, output)
+		for _, groups := range claims {
+			if got := s.signOn(company.Token("k1", map[string]any{"groups": groups}), "").Code; got != want {
+				t.Errorf("%q: %q, want %q", groups, got, want)
+			}
 		}
+	}
+}
+
+func TestSingleSignOnTakesNoPolicyFromAnUnverifiedClaim(t *testing.T) {
+	t.Parallel()
+	s, company, _ := startSignOn(t, "claim.name", "email")
+	s.expect(signOnRoot, "admin policy create s ann@example.com FILE", true)
+	for verified, want := range map[bool]string{true: "", false: "AccessDenied"} {
+		token := company.Token("k1", map[string]any{"email": "ann@example.com", "email_verified": verified})
+		if got := s.signOn(token, "").Code; got != want {
+			t.Errorf("verified %v: %q, want %q", verified, got, want)
+		}
+	}
+}
+
+// A user who got the built-in policy before an import must lose it when its name is detached.
+func TestDetachBuiltInPolicyAfterImport(t *testing.T) {
+	t.Parallel()
+	s, _, _ := startSignOn(t, "claim.name", "groups")
+	s.expect(signOnRoot, "admin user add s ann password", true)
+	s.expect(signOnRoot, "admin policy attach s readwrite --user ann", true)
+	s.importPolicies(map[string]string{"readwrite": authorsPolicy})
+	s.expect("ann:password", "mb s/homes", true)
+	for _, change := range []string{"detach", "attach"} {
+		s.expect(signOnRoot, "admin policy "+change+" s readwrite --user ann", true)
+		s.expect("ann:password", "mb s/"+change, false)
 	}
 }
 
@@ -241,6 +288,7 @@ func TestSingleSignOnRefusesTokens(t *testing.T) {
 		{conformance.NewProvider(t), map[string]any{"iss": company.URL}, "InvalidIdentityToken"},
 		{company, map[string]any{"iss": company.URL + "/other"}, "InvalidIdentityToken"},
 		{company, map[string]any{"aud": "another-client"}, "InvalidIdentityToken"},
+		{company, map[string]any{"ſub": "ann"}, "InvalidIdentityToken"}, // a long s, which Go's JSON takes for an s
 		{company, map[string]any{"sub": ""}, "InvalidIdentityToken"},
 		{company, map[string]any{"exp": time.Now().Unix() - 1}, "ExpiredTokenException"},
 		{company, map[string]any{"groups": nil, "Groups": "readwrite", "policy": "readwrite"}, "AccessDenied"},

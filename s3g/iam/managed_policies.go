@@ -64,22 +64,27 @@ func (c *call) document(parameter string, limit int, parse func([]byte) (*authz.
 
 // PutPolicy creates a managed policy, or replaces the document of an existing one.
 func (d *Directory) PutPolicy(ctx context.Context, name, document string) error {
-	if awsPolicies()[name] != nil {
-		return builtIn(name)
-	}
 	if err := cmp.Or(checkSlash(name), authz.CheckIdentity(strings.TrimSpace(document))); err != nil {
 		return err
 	}
 	return d.Update(ctx, func(tx *Tx) error {
-		p := &Policy{Name: name, Path: "/", ID: newID(idPrefixes[policyKind], idLength), Created: tx.Now, Next: 1}
-		if old := tx.policies[name]; old != nil {
-			p = old.edit()
+		if p := tx.PolicyNamed(name); p != nil && p.aws {
+			return builtIn(name)
 		}
-		p.Versions = nil
-		p.add(document, tx, true)
-		tx.PutPolicy(p)
+		tx.SetPolicyDocument(name, document)
 		return nil
 	})
+}
+
+// SetPolicyDocument is Directory.PutPolicy for a caller that has checked the name and the document.
+func (tx *Tx) SetPolicyDocument(name, document string) {
+	p := &Policy{Name: name, Path: "/", ID: newID(idPrefixes[policyKind], idLength), Created: tx.Now, Next: 1}
+	if old := tx.policies[name]; old != nil {
+		p = old.edit()
+	}
+	p.Versions = nil
+	p.add(document, tx, true)
+	tx.PutPolicy(p)
 }
 
 // DeletePolicy deletes a managed policy with all its versions, which must not be in use.

@@ -97,7 +97,7 @@ func (v *verifier) verify(ctx context.Context, p *Provider, token string) (map[s
 		return nil, nil, invalidToken("The signature of the web identity token could not be verified.")
 	}
 	claims := map[string]any{}
-	if err := id.Claims(&claims); err != nil {
+	if err := id.Claims(&claims); err != nil || imitatesStandardClaim(claims) {
 		return nil, nil, invalidToken("The claims of the web identity token are malformed.")
 	}
 	notBefore, _ := claims["nbf"].(float64)
@@ -110,6 +110,19 @@ func (v *verifier) verify(ctx context.Context, p *Provider, token string) (map[s
 		return nil, nil, invalidToken("Incorrect token audience")
 	}
 	return claims, id, nil
+}
+
+// imitatesStandardClaim reports whether there is a claim such as SUB. Go's JSON ignores the case of names, so its value
+// could take the place of the subject in an oidc.IDToken.
+func imitatesStandardClaim(claims map[string]any) bool {
+	for name := range claims {
+		for _, standard := range []string{"iss", "sub", "aud", "exp", "iat", "nonce"} {
+			if name != standard && strings.EqualFold(name, standard) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // discover returns the configuration that a provider publishes.

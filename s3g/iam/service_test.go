@@ -28,7 +28,7 @@ func TestPagesAreComputedAlone(t *testing.T) {
 	}
 }
 
-// MinIO's clients name policies without an ARN, so a user's policy cannot have the name "readonly".
+// MinIO's clients name policies without an ARN, so only an import can give a policy the name "readonly".
 func TestNamesOfBuiltInPolicies(t *testing.T) {
 	m := &memory{documents: map[string]client.IAMDocument{}}
 	s := newService(t, m, Config{}, nil)
@@ -39,7 +39,7 @@ func TestNamesOfBuiltInPolicies(t *testing.T) {
 	if err := s.Directory().PutPolicy(t.Context(), "readonly", allowAll); !HasCode(err, "EntityAlreadyExists") {
 		t.Error(err)
 	}
-	err := s.Directory().Update(t.Context(), func(tx *Tx) error { // as stores from before may have it
+	err := s.Directory().Update(t.Context(), func(tx *Tx) error { // as an import does
 		tx.PutPolicy(&Policy{Name: "readonly", Path: "/"})
 		return nil
 	})
@@ -50,7 +50,7 @@ func TestNamesOfBuiltInPolicies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := state.PolicyNamed("readonly"); !p.aws {
+	if p := state.PolicyNamed("readonly"); p.aws || state.Policies()["readonly"] != p {
 		t.Errorf("readonly is %s", p.ARN())
 	}
 }

@@ -101,41 +101,70 @@ func (s *Service) signOnProof() []byte {
 	return s.sealer.proof(settings)
 }
 
-// signOnPolicies returns the ARNs of the caller's policies, or an error if there are none. Names without a policy are
-// skipped, because most groups of a person have nothing to do with this store.
+// signOnPolicies returns the ARNs of the caller's policies, or an error if there are none.
 func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error) {
+	if len(settings.RolePolicies) == 0 {
+		return c.state.claimedPolicies(c.web.claims, settings.Claim)
+	}
 	for _, name := range settings.RolePolicies {
-		p := c.state.signOnPolicy(name)
+		p := c.state.attachable(name)
 		if p == nil { // it might have been the one with a Deny
 			return nil, accessDenied("The role policy %s of single sign-on does not exist.", name)
 		}
 		arns = append(arns, p.ARN())
 	}
-	if len(arns) > 0 {
-		return arns, nil
+	return arns, nil
+}
+
+// claimedPolicies returns the ARNs of the policies that a claim names. Names without a policy are skipped, because most
+// groups of a person have nothing to do with this store. A Deny that the claim may mean is never skipped.
+func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []string, err error) {
+	if isUnverified(claims, claim) {
+		return nil, accessDenied("The identity provider has not verified the claim %q.", claim)
 	}
-	for _, name := range namesInClaim(c.web.claims[settings.Claim]) {
-		if p := c.state.signOnPolicy(name); p != nil && p.claimable() {
+	for _, name := range namesInClaim(claims[claim]) {
+		if p := s.attachable(name); p != nil && p.claimable() {
 			arns = append(arns, p.ARN())
 		}
 	}
+	mentioned := looseSpelling(strings.Join(claimValues(claims[claim]), ","))
+	for name, p := range s.policies {
+		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
+			continue
+		}
+		if s.attachable(name) == nil || !slices.Contains(arns, p.ARN()) {
+			return nil, accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
+				"but a comma, a slash or a space makes the name unclear.", claim, name)
+		}
+	}
 	if len(arns) == 0 {
-		return nil, accessDenied("The claim %q of the identity token names no policy of this store.", settings.Claim)
+		return nil, accessDenied("The claim %q of the identity token names no policy of this store.", claim)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(arns))), nil
 }
 
-// ImportedSuffix ends the name of the copy of a built-in policy that has another document on MinIO.
-const ImportedSuffix = "-imported"
-
-// signOnPolicy returns the policy that a name stands for, nil if there is none. Tokens still have the names of MinIO,
-// where a built-in policy may have been narrowed, so its imported copy comes first.
-func (s *State) signOnPolicy(name string) *Policy {
-	p := s.PolicyNamed(name)
-	if p != nil && p.BuiltIn() {
-		return cmp.Or(s.PolicyNamed(name+ImportedSuffix), p)
+// looseSpelling returns names with a comma before and after each, and without the spaces and slashes around them.
+// MinIO also splits and trims the items of a list, and providers write groups as paths, such as "/interns".
+func looseSpelling(names string) string {
+	parts := strings.Split(names, ",")
+	for i, part := range parts {
+		parts[i] = strings.Trim(strings.TrimSpace(part), "/")
 	}
-	return p
+	return "," + strings.Join(parts, ",") + ","
+}
+
+// attachable is PolicyNamed without the placeholders of an import whose names have a slash. No ARN leads to them.
+func (s *State) attachable(name string) *Policy {
+	if strings.Contains(name, "/") {
+		return nil
+	}
+	return s.PolicyNamed(name)
+}
+
+// isUnverified reports whether the provider marks a claim as unverified, as email_verified does for email.
+func isUnverified(claims map[string]any, name string) bool {
+	verified, ok := claims[name+"_verified"]
+	return ok && !strings.EqualFold(fmt.Sprint(verified), "true")
 }
 
 // namesInClaim returns the names in a claim, which is a list or a text with commas. The items of a list are taken
@@ -201,7 +230,7 @@ func jwtKeys(claims map[string]any) map[string][]string {
 		}
 	}
 	for _, name := range []string{"email", "phone_number"} {
-		if verified, ok := claims[name+"_verified"]; ok && !strings.EqualFold(fmt.Sprint(verified), "true") {
+		if isUnverified(claims, name) {
 			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], "jwt:"+name)
 		}
 	}
@@ -218,7 +247,7 @@ func (s *State) signOnCaller(t *token) *Caller {
 	p := &authz.Principal{Name: arn}
 	for _, policy := range t.Attached {
 		if named := s.Policy(policy); named != nil && named.BuiltIn() { // the session may be older than an import
-			policy = s.signOnPolicy(named.Name).ARN()
+			policy = s.PolicyNamed(named.Name).ARN()
 		}
 		p.Policies = append(p.Policies, s.attached(policy))
 	}

@@ -102,7 +102,12 @@ func mayRead(s *State, session *token, key string) bool {
 func stateWithPolicy(t *testing.T, name, version, statements string) *State {
 	t.Helper()
 	d := NewDirectory(&memory{documents: map[string]client.IAMDocument{}}, time.Now)
-	if err := d.PutPolicy(t.Context(), name, `{"Version":"`+version+`","Statement":[`+statements+`]}`); err != nil {
+	document := `{"Version":"` + version + `","Statement":[` + statements + `]}`
+	err := d.Update(t.Context(), func(tx *Tx) error {
+		tx.SetPolicyDocument(name, document)
+		return authz.CheckIdentity(document)
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	s, err := d.State(t.Context(), 0)
@@ -157,9 +162,9 @@ func TestAmbiguousClaims(t *testing.T) {
 }
 
 func TestImportedPolicyNarrowsEarlierSessions(t *testing.T) {
-	s := stateWithPolicy(t, "readonly"+ImportedSuffix, authz.MinIOVersion,
+	s := stateWithPolicy(t, "readonly", authz.MinIOVersion,
 		`{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::homes/public"}`)
-	session := &token{Attached: []string{s.PolicyNamed("readonly").ARN()}}
+	session := &token{Attached: []string{awsPolicies()["readonly"].ARN()}}
 	if !mayRead(s, session, "public") || mayRead(s, session, "private") {
 		t.Error("the session does not have the rights of the imported policy")
 	}

@@ -179,16 +179,16 @@ func (s *State) Policy(arn string) *Policy {
 	return nil
 }
 
-// PolicyNamed returns the managed policy with that name: the built-in one or, if there is none,
-// the account's own. It returns nil if neither exists.
+// PolicyNamed returns the managed policy with that name, nil if there is none. The account's own policy hides a
+// built-in one, which MinIO allows to change. Only an import can create such a policy.
 func (s *State) PolicyNamed(name string) *Policy {
-	return cmp.Or(awsPolicies()[name], s.policies[name])
+	return cmp.Or(s.policies[name], awsPolicies()[name])
 }
 
 // Policies returns all policies that PolicyNamed can return, by name.
 func (s *State) Policies() map[string]*Policy {
-	all := maps.Clone(s.policies)
-	maps.Copy(all, awsPolicies())
+	all := maps.Clone(awsPolicies())
+	maps.Copy(all, s.policies)
 	return all
 }
 

@@ -162,6 +162,11 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 	return allow, how
 }
 
+// HasDeny reports whether the policy can take a right away.
+func (p *Policy) HasDeny() bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool { return !s.allow })
+}
+
 // Unreadable returns the policy that replaces one that cannot be parsed: it denies everything.
 func Unreadable() *Policy {
 	all := wildcardPattern("*")

@@ -213,12 +213,16 @@ async function collection({ title, none, items, options, add, remove, show }) {
 }
 
 async function attachedCard(app, iam, kind, who) {
-  const all = new Map((await policies(iam)).map(p => [text(p, 'PolicyName'), text(p, 'Arn')]));
-  const change = action => name => iam.call(`${action}${kind}Policy`, { ...who, PolicyArn: all.get(name) });
+  // An imported policy can have the name of a built-in one, and is listed before it.
+  const all = await policies(iam), nameOf = p => text(p, 'PolicyName');
+  const attached = () => iam.list(`ListAttached${kind}Policies`, 'AttachedPolicies', who);
+  const named = (list, name) => list.find(p => nameOf(p) === name);
+  const change = (action, PolicyArn) => iam.call(`${action}${kind}Policy`, { ...who, PolicyArn });
   return collection({
     title: 'Policies', none: kind === 'User' ? 'None. Users without a policy have only the rights of their groups and of bucket policies.' : 'None',
-    items: () => iam.names(`ListAttached${kind}Policies`, 'AttachedPolicies', 'PolicyName', who), options: async () => [...all.keys()].sort(),
-    add: change('Attach'), remove: change('Detach'), show: name => link(app, 'Policy', name),
+    items: async () => (await attached()).map(nameOf), options: async () => [...new Set(all.map(nameOf))].sort(),
+    add: name => change('Attach', text(named(all, name), 'Arn')), show: name => link(app, 'Policy', name),
+    remove: async name => change('Detach', text(named(await attached(), name), 'PolicyArn')),
   });
 }
 

@@ -88,11 +88,13 @@ func exportedPolicy(document json.RawMessage) (string, error) {
 	return authz.FromMinIO(document)
 }
 
-// addPolicy adds a policy. It reports whether the export can express it.
+// addPolicy adds a policy or its placeholder. It reports whether the export can express the policy.
 func (e *exporter) addPolicy(p *iam.Policy) bool {
 	document := e.document(p.Document())
 	if document != nil {
 		e.IAM.Policies[p.Name] = document
+	} else if !p.BuiltIn() {
+		e.IAM.Policies[p.Name], _ = authz.ForMinIO(placeholder)
 	}
 	return document != nil
 }
@@ -103,7 +105,8 @@ func (e *exporter) attached(i *iam.Identity) (api.Attached, bool) {
 	var names []string
 	for _, arn := range i.Attached {
 		p := e.Policy(arn)
-		if p == nil || e.PolicyNamed(p.Name) != p || !e.addPolicy(p) {
+		// The reader would take a hidden name, or the parts of a name with a comma, for other policies.
+		if p == nil || e.PolicyNamed(p.Name) != p || strings.Contains(p.Name, ",") || !e.addPolicy(p) {
 			complete = false
 			continue
 		}

@@ -226,9 +226,43 @@ func TestImportChangedBuiltInPolicyWithoutUsers(t *testing.T) {
 	if left := s.loadUsers(users); left != nil {
 		t.Errorf("differences: %q", left)
 	}
-	policy := string(s.admin("GET", "info-canned-policy?name=readonly-imported", ""))
+	policy := string(s.admin("GET", "info-canned-policy?name=readonly", ""))
 	if !strings.Contains(policy, "public/*") {
 		t.Errorf("the imported policy: %s", policy)
+	}
+	if all := s.export().Policies; len(all) != 1 || !bytes.Contains(all["readonly"], []byte("public/*")) {
+		t.Errorf("the exported policies: %s", all)
+	}
+	users.Policies["readonly"] = newStore(t, "root").admin("GET", "info-canned-policy?name=readonly", "")
+	if left := s.loadUsers(users); left != nil || bytes.Contains(s.export().Policies["readonly"], []byte("public/*")) {
+		t.Errorf("the copy stays although MinIO has the original again; differences: %q", left)
+	}
+}
+
+func (s *store) export() *api.IAM {
+	s.t.Helper()
+	export, err := api.ReadIAM(s.admin("GET", "export-iam", ""))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return export
+}
+
+// An export separates the policies of a user with commas, which IAM allows in their names.
+func TestExportPolicyWithComma(t *testing.T) {
+	const name = "team,consoleAdmin"
+	s := newStore(t, "root")
+	user := iam.Identity{Name: "app", Attached: []string{"arn:aws:iam::000000000000:policy/" + name}}
+	document := policyWith(`{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`)
+	if err := s.dir.PutPolicy(t.Context(), name, document); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.dir.CreateUser(t.Context(), user); err != nil {
+		t.Fatal(err)
+	}
+	s.loadUsers(api.NewIAM()) // the gateway reads the changes
+	if export := s.export(); len(export.UserPolicies) > 0 || export.Users["app"].Status != api.Disabled {
+		t.Errorf("the user is %s and has %v", export.Users["app"].Status, export.UserPolicies)
 	}
 }
 
@@ -249,7 +283,7 @@ func TestImportPlaceholders(t *testing.T) {
 	if left := s.loadUsers(users); !slices.Equal(left, want) {
 		t.Errorf("differences: %q", left)
 	}
-	for _, name := range []string{"earlier", "interns", "readonly-imported", "readwrite-imported"} {
+	for _, name := range []string{"earlier", "interns", "readonly", "readwrite"} {
 		policy := string(s.admin("GET", "info-canned-policy?name="+name, ""))
 		if !strings.Contains(policy, `"Effect":"Deny","Action":["*"]`) {
 			t.Errorf("%s: %s", name, policy)

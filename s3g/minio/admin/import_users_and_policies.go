@@ -126,8 +126,7 @@ func (i *importer) findExtras() error {
 	policies := i.state.Policies()
 	for _, key := range slices.Sorted(maps.Keys(policies)) {
 		p := policies[key]
-		renamed := i.policies[strings.TrimSuffix(p.Name, iam.ImportedSuffix)].arn == p.ARN()
-		check(api.PolicyEntity, p.Name, has(i.Policies, p.Name) || p.BuiltIn() || renamed)
+		check(api.PolicyEntity, p.Name, has(i.Policies, p.Name) || p.BuiltIn())
 	}
 	return err
 }
@@ -186,6 +185,9 @@ const placeholder = `{"Version":"` + authz.MinIOVersion + `","Statement":[` +
 func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	old := i.state.PolicyNamed(name)
 	text, refusal := exportedPolicy(document)
+	if strings.Contains(name, "/") { // it would look like a path in an ARN
+		refusal = errors.New("its name has a slash")
+	}
 	if old != nil && old.BuiltIn() && old.Document() == text && !i.attached(name) {
 		return nil
 	}
@@ -207,19 +209,15 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 	return err
 }
 
-// reconcilePolicy is reconcile for a policy. A built-in policy with another document gets another name.
+// reconcilePolicy is reconcile for a policy. If a built-in one has another document, the copy takes over its name.
 func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err error) {
 	var differs map[string]bool
 	p, old := &iam.Policy{Name: name, Path: "/"}, i.state.PolicyNamed(name)
-	if old != nil && old.BuiltIn() && old.Document() != text && !has(i.Policies, name+iam.ImportedSuffix) {
-		p.Name += iam.ImportedSuffix
-		old = i.state.PolicyNamed(p.Name)
-	}
-	if old != nil {
+	if old != nil && (!old.BuiltIn() || old.Document() == text) {
 		differs, p = map[string]bool{"document": old.Document() != text}, old
 	}
 	ok, err = i.reconcile(api.PolicyEntity, p.Name, differs, func() error {
-		return i.iam.Directory().PutPolicy(i.ctx, p.Name, text)
+		return i.iam.Directory().Update(i.ctx, func(tx *iam.Tx) error { tx.SetPolicyDocument(name, text); return nil })
 	})
 	return p.ARN(), ok, err
 }

@@ -62,7 +62,11 @@ func TestExportOfAWSLanguage(t *testing.T) {
 	from.load([]byte(exportOf(t, nil)), "") // the gateway reads the changes
 	export := from.admin("GET", "export-iam", "")
 	files, err := api.Unzip(export)
-	if err != nil || string(files["iam-assets/policies.json"]) != "{}" || !strings.Contains(string(files["iam-assets/users.json"]), api.Disabled) {
+	policies := string(files["iam-assets/policies.json"])
+	if strings.Contains(policies, "Allow") || !strings.Contains(policies, `"Effect":"Deny","Action":["*"]`) {
+		t.Errorf("MinIO does not get a placeholder: %s", policies)
+	}
+	if err != nil || !strings.Contains(string(files["iam-assets/users.json"]), api.Disabled) {
 		t.Errorf("%v: %s", err, files)
 	}
 	if result := to.load(export, ""); len(result.Failed.All()) > 0 {

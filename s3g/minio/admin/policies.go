@@ -175,6 +175,9 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 		}
 		h := c.holder(in.User+in.Group, in.Group != "")
 		wanted, missing := arns(c.state, in.Policies)
+		if !attach {
+			wanted = append(wanted, c.hiddenPolicies(h, in.Policies)...)
+		}
 		c.attaches(h, attach, wanted)
 		return func() (any, error) {
 			if missing != nil {
@@ -203,6 +206,18 @@ func changePolicies(attach bool) func(c *call) (task, error) {
 			return result, err
 		}, nil
 	}
+}
+
+// hiddenPolicies returns the ARNs of the built-in policies that h got before an import took over one of these names.
+func (c *call) hiddenPolicies(h holder, names []string) []string {
+	i := c.state.Identity(h.kind, h.name)
+	if i == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(i.Attached), func(arn string) bool {
+		p := c.state.Policy(arn)
+		return p == nil || !slices.Contains(names, p.Name) || c.state.PolicyNamed(p.Name) == p
+	})
 }
 
 // policyEntities returns the policies of the users and groups in the URL, and the users and groups
