@@ -2,7 +2,6 @@ package ombackup
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,9 +35,12 @@ type Source interface {
 // Sources returns the oms that can serve a backup, followers first, to reduce the load of the
 // leader. A backup that includes the raft index atLeast contains everything that was acknowledged
 // before the call. led is false if no leader answers. Then there is no such guarantee.
+//
+// A recovered leader that no datanode follows refuses backups. It counts only if no other om leads, because then its
+// refusal tells the operator what to do.
 func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint64, led bool) {
-	var leader, followers []S
-	var unadopted uint64 // the index of recovered metadata that no datanode follows counts only if no other om leads
+	var leaders, unadopted, followers []S
+	var unadoptedIndex uint64
 	for _, om := range oms {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
@@ -46,14 +48,17 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 		switch g := resp.GetGroup(); {
 		case err != nil || g.GetClusterId() == "":
 		case g.GetLeader() == g.GetId() && g.GetUnadopted():
-			leader, unadopted, led = append(leader, om), max(unadopted, g.GetApplied()), true
+			unadopted, unadoptedIndex = append(unadopted, om), max(unadoptedIndex, g.GetApplied())
 		case g.GetLeader() == g.GetId():
-			leader, atLeast, led = append(leader, om), max(atLeast, g.GetApplied()), true
+			leaders, atLeast = append(leaders, om), max(atLeast, g.GetApplied())
 		default:
 			followers = append(followers, om)
 		}
 	}
-	return append(followers, leader...), cmp.Or(atLeast, unadopted), led
+	if len(leaders) == 0 {
+		leaders, atLeast = unadopted, unadoptedIndex
+	}
+	return append(followers, leaders...), atLeast, len(leaders) > 0
 }
 
 // Fetch copies a backup from om to dir and returns its path when it is verified and durable. The
