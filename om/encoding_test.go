@@ -228,7 +228,8 @@ func TestFailedDisksAreNotFull(t *testing.T) {
 		t.Errorf("with two of three disks: %v, %v", l, err)
 	}
 	problems := fmt.Sprint(submit(t, s, ompb.New(&ompb.GetStatus{})).GetStatus().GetProblems())
-	if !strings.Contains(problems, "too few copies") || strings.Contains(problems, "cannot be stored") {
+	if !strings.Contains(problems, "too few copies") || strings.Contains(problems, "cannot be stored") ||
+		strings.Contains(problems, "store-full") {
 		t.Errorf("the status: %s", problems)
 	}
 }

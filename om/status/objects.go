@@ -64,11 +64,13 @@ func massChanges(f *Facts) *ompb.Problem {
 
 func writable(f *Facts) *ompb.Problem {
 	usable, full := 0, 0
+	var withoutRoom []string
 	for _, n := range f.working() {
 		if n.Remaining >= max(fleet.LeastRoom(n.Capacity, f.MinFree), 1) {
 			usable++
 		} else {
 			full++
+			withoutRoom = append(withoutRoom, workingDisks(n)...)
 		}
 	}
 	gets, accept := english.Plural(f.Replicas, "copy", "copies"), plural(usable, f.holder())
@@ -84,8 +86,10 @@ func writable(f *Facts) *ompb.Problem {
 		return problem("writes-wait-for-space", ompb.Problem_WARNING, "Writes wait for space",
 			"The disks are full, and the space of deleted objects is being freed.", "Wait some seconds.", nil)
 	case usable+full >= f.Replicas:
-		return problem("store-full", ompb.Problem_ERROR, "New objects cannot be stored",
-			"The store is full. Objects can still be read.", f.makeRoom(), nil)
+		return problem("store-full", ompb.Problem_ERROR, "The store is full",
+			fmt.Sprintf("Too few %ss have room for %s of an object. ", f.holder(), gets)+
+				"Uploads fail once the space that was already assigned to them is used. Objects can still be read.",
+			f.makeRoom(), withoutRoom)
 	}
 	if accept = "only " + accept; usable == 0 {
 		accept = "no " + f.holder()
@@ -93,6 +97,16 @@ func writable(f *Facts) *ompb.Problem {
 	return problem("safe-mode", ompb.Problem_ERROR, "New objects cannot be stored",
 		fmt.Sprintf("The store is in safe mode: each object should get %s, but %s can accept data.", gets, accept),
 		action, nil)
+}
+
+// workingDisks describes the disks of a datanode that have not failed.
+func workingDisks(n fleet.Status) (disks []string) {
+	for _, d := range n.Disks {
+		if !d.Failed {
+			disks = append(disks, d.Path+" on "+n.Node.GetHost())
+		}
+	}
+	return disks
 }
 
 func shardsWithoutSpare(f *Facts) *ompb.Problem {

@@ -129,7 +129,7 @@ func TestAssess(t *testing.T) {
 			for i := range f.Datanodes {
 				f.Datanodes[i].Remaining, f.Datanodes[i].Capacity = 7<<20, 35<<20
 			}
-		}, "New objects cannot be stored", "", true},
+		}, "The store is full", "/d1 on dn4", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := healthy()
@@ -167,6 +167,17 @@ func TestFullStoreSaysThatItIsFull(t *testing.T) {
 	}
 	p := Assess(f).Problems[0]
 	if p.Kind != "store-full" || p.Action != "Add disks, or delete objects." {
+		t.Error(p)
+	}
+}
+
+// One full datanode of three is enough to fill a store. Gateways can still use the blocks that they have leased.
+func TestFullStoreNamesWhatIsFull(t *testing.T) {
+	f := healthy()
+	f.Datanodes = f.Datanodes[:3]
+	f.Datanodes[1].Remaining = 1 << 20
+	p := Assess(f).Problems[0]
+	if p.Title != "The store is full" || strings.Join(p.Items, ", ") != "/d1 on dn2" {
 		t.Error(p)
 	}
 }
