@@ -68,10 +68,8 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 	if records {
 		_ = c.file.DropCache(0, durable) // a hint
 	}
-	if h, err := c.readHeader(); err != nil {
+	if err := c.checkHeader(); err != nil {
 		return err
-	} else if h.Salt != c.salt {
-		return fmt.Errorf("%w: another log was copied into the file", format.ErrInvalid)
 	}
 	if records {
 		if err := c.inspectRecords(ctx, end); err != nil {
@@ -88,6 +86,15 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("could not verify the checkpoint")
 	}
 	return nil
+}
+
+// checkHeader returns an error that wraps format.ErrInvalid if the file no longer has the header of this log.
+func (c *container) checkHeader() error {
+	h, err := c.readHeader()
+	if err == nil && h.Salt != c.salt {
+		return fmt.Errorf("%w: another log was copied into the file", format.ErrInvalid)
+	}
+	return err
 }
 
 // inspectRecords verifies the headers and tables of the records before end. It follows the description in package

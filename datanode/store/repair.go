@@ -2,8 +2,10 @@ package store
 
 import (
 	"context"
+	"errors"
 	"sync"
 
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -113,7 +115,8 @@ func (r *Repair) Blocks(after, last uint64) map[uint64]Block {
 	return out
 }
 
-// Verify reads a block of the current replica and checks every byte.
+// Verify reads a block of the current replica and checks every byte. If the damage includes the header of the
+// log, the replica becomes unhealthy, because the next start would not find blocks that are repaired in place.
 func (r *Repair) Verify(ctx context.Context, local uint64) error {
 	x, ok := r.old.lookup(local)
 	if !ok {
@@ -121,7 +124,13 @@ func (r *Repair) Verify(ctx context.Context, local uint64) error {
 	}
 	return r.old.disk.do(ctx, func() error {
 		buf := make([]byte, min(copyStep, x.length))
-		return r.old.verify(ctx, x, buf, func(_ uint64, p []byte) error { return r.throttle(ctx, len(p)) })
+		err := r.old.verify(ctx, x, buf, func(_ uint64, p []byte) error { return r.throttle(ctx, len(p)) })
+		if errors.Is(err, ozerr.ChecksumMismatch) {
+			if damage := r.old.checkHeader(); errors.Is(damage, format.ErrInvalid) {
+				r.old.markDamaged(damage)
+			}
+		}
+		return err
 	})
 }
 
