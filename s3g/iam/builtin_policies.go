@@ -7,6 +7,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
+// BuiltInPolicy returns the built-in policy with that name, even if an imported one hides it; nil if there is none.
+func BuiltInPolicy(name string) *Policy { return awsPolicies()[name] }
+
 // awsPolicies returns the built-in policies by name: those of AWS that are useful for this store,
 // one for the past of buckets, and those of MinIO, in its language.
 var awsPolicies = sync.OnceValue(func() map[string]*Policy {

@@ -101,6 +101,11 @@ func (tx *Tx) deletePolicy(p *Policy) error {
 	if tx.used(p.ARN()) {
 		return deleteConflict("it is attached to entities. Detach the policy first.")
 	}
+	if hidden := BuiltInPolicy(p.Name); hidden != nil && hidden.claimable() && hidden.Document() != p.Document() {
+		original, _ := authz.ForMinIO(hidden.Document())
+		return deleteConflict("tokens that name it would get the built-in policy %s. If you want that, "+
+			`first give it this document with "mc admin policy create": %s`, p.Name, original)
+	}
 	tx.delete(policyKind + p.Name)
 	return nil
 }

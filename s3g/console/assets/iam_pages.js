@@ -69,8 +69,14 @@ function head(app, kind) {
 
 const link = (app, kind, name) => h('a', { href: app.url({ page: 'access', kind, name }) }, h('bdi', {}, name));
 const bucketNames = async app => (await app.s3.buckets()).map(b => b.name);
-const policies = iam => iam.list('ListPolicies', 'Policies');
 const own = policy => !text(policy, 'Arn').startsWith('arn:aws:iam::aws:');
+
+/** Returns one policy for each name: an imported policy hides the built-in one. */
+async function policies(iam) {
+  const all = await iam.list('ListPolicies', 'Policies');
+  const taken = new Set(all.filter(own).map(p => text(p, 'PolicyName')));
+  return all.filter(p => own(p) || !taken.has(text(p, 'PolicyName')));
+}
 
 /** Returns the columns that a list has besides names and dates: pairs of a title and a function of the entry. */
 async function columns(app, iam, kind) {
@@ -213,14 +219,13 @@ async function collection({ title, none, items, options, add, remove, show }) {
 }
 
 async function attachedCard(app, iam, kind, who) {
-  // An imported policy can have the name of a built-in one, and is listed before it.
   const all = await policies(iam), nameOf = p => text(p, 'PolicyName');
   const attached = () => iam.list(`ListAttached${kind}Policies`, 'AttachedPolicies', who);
   const named = (list, name) => list.find(p => nameOf(p) === name);
   const change = (action, PolicyArn) => iam.call(`${action}${kind}Policy`, { ...who, PolicyArn });
   return collection({
     title: 'Policies', none: kind === 'User' ? 'None. Users without a policy have only the rights of their groups and of bucket policies.' : 'None',
-    items: async () => (await attached()).map(nameOf), options: async () => [...new Set(all.map(nameOf))].sort(),
+    items: async () => (await attached()).map(nameOf), options: async () => all.map(nameOf).sort(),
     add: name => change('Attach', text(named(all, name), 'Arn')), show: name => link(app, 'Policy', name),
     remove: async name => change('Detach', text(named(await attached(), name), 'PolicyArn')),
   });

@@ -14,7 +14,7 @@ func (i *importer) addKey(name string, k api.Key) error {
 	owner := i.state.AccessKeyOwner(name)
 	if reason := i.parentless(k.Parent); reason != "" {
 		i.unsupported(api.KeyEntity, name, "%s", reason)
-		if owner != nil && owner.Name != k.Parent {
+		if owner != nil && (owner.Name != k.Parent || i.iam.IsRoot(owner.Name)) {
 			delete(i.Keys, name) // an earlier key with this name is now extra
 		}
 		return nil
@@ -53,14 +53,38 @@ func (i *importer) addKey(name string, k api.Key) error {
 // parentless returns why the access keys of a user cannot be copied, "" if they can.
 func (i *importer) parentless(user string) string {
 	_, listed := i.Users[user]
-	switch administers := slices.Contains(list(i.UserPolicies[user].Policies), "consoleAdmin"); {
-	case i.users[user], i.iam.IsRoot(user) && (administers || !listed):
+	switch {
+	case i.users[user], i.iam.IsRoot(user) && (!listed || i.administers(user)):
 		return ""
 	case listed:
 		return "its user " + user + " is missing or different here"
 	}
 	return "its user " + user +
 		" does not exist here. If this is the administrator of MinIO, import from the running server"
+}
+
+// administers reports whether the keys of the user who has the name of the administrator here may get all rights.
+func (i *importer) administers(user string) bool {
+	policies := list(i.UserPolicies[user].Policies)
+	if !slices.Contains(policies, "consoleAdmin") || i.Users[user].Status == api.Disabled {
+		return false
+	}
+	for name, g := range i.Groups {
+		if !slices.Contains(g.Members, user) {
+			continue
+		}
+		if g.Status == api.Disabled {
+			return false
+		}
+		policies = append(policies, list(i.GroupPolicies[name].Policies)...)
+	}
+	if slices.ContainsFunc(policies, func(p string) bool { return p != "consoleAdmin" && i.policies[p].denies }) {
+		return false
+	}
+	// MinIO's own administrator is listed with consoleAdmin, but a change of that policy does not limit it.
+	hasRootSecret := slices.Contains(i.result.Added.Users, user)
+	text, err := exportedPolicy(i.Policies["consoleAdmin"])
+	return hasRootSecret || (err == nil && text == iam.BuiltInPolicy("consoleAdmin").Document())
 }
 
 // limitOf returns the policy that limits the rights of a key, "" for none.

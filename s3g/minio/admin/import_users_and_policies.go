@@ -102,7 +102,22 @@ func (i *importer) run() error {
 			i.unsupported(api.OutsideGroupEntity, name, "this group of LDAP has no equivalent here")
 		}
 	}
+	i.findHiddenPolicies()
 	return i.findExtras()
+}
+
+// findHiddenPolicies reports who has a built-in policy whose name now stands for another document. Clients show only
+// the name, so nobody would notice that these rights are not those of the imported policy.
+func (i *importer) findHiddenPolicies() {
+	for _, holder := range slices.Concat(i.state.All(iam.User), i.state.All(iam.Group), i.state.All(iam.Role)) {
+		for _, arn := range holder.Attached {
+			p := i.state.Policy(arn)
+			if p != nil && !holder.OfRoot && i.state.PolicyNamed(p.Name).Document() != p.Document() {
+				i.unsupported(api.PolicyEntity, fmt.Sprintf("%s of the %s %s", p.Name, holder.Kind, holder.Name),
+					"it is still the built-in policy. Detach it and attach it again to get the imported one")
+			}
+		}
+	}
 }
 
 // findExtras reports the entities that the export lacks, in an order in which they can be removed. The administrator
