@@ -74,6 +74,7 @@ func DataDir(dir string) Option {
 func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
 	o := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: zerolog.Nop()}
+	Set("mini.om.table.memtable.size", "4MB")(t, &o) // clearing the default 32 MB is half the work of a start
 	for _, option := range options {
 		option(t, &o)
 	}

@@ -266,6 +266,7 @@ func TestJournalOlderThanTheTables(t *testing.T) {
 }
 
 func TestTwoDisks(t *testing.T) {
+	testenv.Slow(t)
 	m := newMachine(t, 2, nil)
 	m.await("disk1:ok disk2:ok")
 	m.unplug(m.disk(1))

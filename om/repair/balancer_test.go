@@ -58,6 +58,7 @@ func (s *simulation) settle() {
 // balancer brings all of them within the threshold, and then stops. No container has fewer complete
 // replicas in the meantime, which setReplicas and deleteReplica check.
 func TestBalancerConverges(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)

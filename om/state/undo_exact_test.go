@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -411,6 +412,7 @@ func TestUndoOfOneUsersAppends(t *testing.T) {
 
 // A rename puts 512 appended parts into one body row, each with the name of its user.
 func TestAppendsOfAUserWithALongName(t *testing.T) {
+	testenv.Slow(t)
 	m, user := undoMachine(t), strings.Repeat("u", maxName)
 	sum := &ompb.Checksum{
 		Algorithm: strings.Repeat("a", maxAlgorithm), Type: strings.Repeat("t", maxAlgorithm), Value: strings.Repeat("v", maxDigest),

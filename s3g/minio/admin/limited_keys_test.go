@@ -7,12 +7,14 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 // An access key with an expiry or a policy cannot get its user credentials without this limit.
 func TestAccessKeysKeepTheirLimits(t *testing.T) {
+	testenv.Slow(t)
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
 	h, err := s3g.Handler(cfg, ozonetest.Start(t, ozonetest.Secure()).Client(), zerolog.Nop())
