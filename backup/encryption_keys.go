@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -52,25 +50,6 @@ func (s Store) compareKeysWith(gateways []*ompb.AnnounceGateway) error {
 	return nil
 }
 
-// EachDataKey calls visit, until that fails, for at least the data keys that were written after an index of om's log.
-// A later call with the returned index visits all that this call has not seen.
-func EachDataKey(ctx context.Context, c *client.Client, after uint64,
-	visit func(*ompb.DataKey) error) (index uint64, _ error) {
-	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {
-		state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: from})
-		if err != nil {
-			return 0, err
-		}
-		for _, key := range state.DataKeys.GetKeys() {
-			if err := visit(key); err != nil {
-				return 0, err
-			}
-		}
-		index, from = cmp.Or(index, state.DataKeys.GetIndex()), state.DataKeys.GetNext()
-	}
-	return index, nil
-}
-
 // LacksKey reports whether none of the keyrings unwraps a data key. Keys in Vault do not belong in a backup, so they
 // are never lacking.
 func LacksKey(key *ompb.DataKey, rings ...Keyring) bool {
@@ -81,7 +60,7 @@ func LacksKey(key *ompb.DataKey, rings ...Keyring) bool {
 
 // TryKeys fails if an object needs an encryption key that the backup does not get. A restore makes the same test.
 func (s Store) TryKeys(ctx context.Context) error {
-	_, err := EachDataKey(ctx, s.Client, 0, s.tryKey)
+	_, err := s.Client.EachDataKey(ctx, 0, s.tryKey)
 	return err
 }
 
@@ -113,7 +92,7 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if s.keys.chain != current {
 		after = 0
 	}
-	index, err := EachDataKey(ctx, s.store.Client, after, s.store.tryKey)
+	index, err := s.store.Client.EachDataKey(ctx, after, s.store.tryKey)
 	if errors.Is(err, ozerr.InvalidArgument) {
 		s.keys.missing, s.keys.next = err, time.Now().Add(searchRest*time.Since(began))
 		s.keys.passed = after
@@ -135,7 +114,7 @@ func (s *Service) checkKeysAtStop(ctx context.Context, current chain) error {
 	if s.keys.chain.recovery != current.recovery {
 		s.keys = keySearch{}
 	}
-	_, err := EachDataKey(ctx, s.store.Client, s.keys.passed, s.store.tryKey)
+	_, err := s.store.Client.EachDataKey(ctx, s.keys.passed, s.store.tryKey)
 	if err == nil {
 		return nil
 	}

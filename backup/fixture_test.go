@@ -155,6 +155,7 @@ type fixture struct {
 	abandoned          uint64 // a block that has other content than restoreBlock expects
 
 	keysWritten uint64 // the index at which dataKeys were written
+	otherError  string // that the gateway with the lease reports
 	searchError error  // of each request for data keys
 }
 
@@ -209,6 +210,10 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
 			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery,
 			DataKeys: page}}
+	case req.GetGetStatus() != nil:
+		report := &ompb.JobReport{Heartbeat: uint64(time.Now().UnixNano()), Error: f.otherError}
+		resp.Result = &ompb.Response_Status{Status: &ompb.ClusterStatus{
+			Jobs: []*ompb.JobStatus{{Job: client.BackupJob, Report: report}}}}
 	case req.GetGetGroup() != nil:
 		resp.Result = &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "c", Applied: f.index}}
 	case req.GetListContainerBlocks() != nil:

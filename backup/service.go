@@ -116,8 +116,11 @@ func (s *Service) Shutdown() error {
 	defer cancel()
 	context.AfterFunc(ctx, s.stop)
 	s.finish()
-	if s.cfg.To == "" || !s.owesFinalPoint(ctx) {
+	if s.cfg.To == "" || (!s.leased.Load() && s.isTrial(ctx)) {
 		return s.Close()
+	}
+	if continues, failure := s.anotherContinues(ctx); continues {
+		return errors.Join(failure, s.Close())
 	}
 	err := <-s.finished
 	if err != nil && !errors.Is(err, errAfterFinalPoint) {
@@ -127,36 +130,35 @@ func (s *Service) Shutdown() error {
 	return errors.Join(err, s.Close())
 }
 
-// owesFinalPoint reports true unless the store is a trial, or another gateway continues the backup.
-func (s *Service) owesFinalPoint(ctx context.Context) bool {
-	if s.leased.Load() {
-		return true
-	}
+// isTrial reports whether the store is known to be a trial, which makes no backups.
+func (s *Service) isTrial(ctx context.Context) bool {
 	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
-	if err == nil && state.GetRestore().GetPaused() {
-		return false
-	}
-	return !s.anotherContinues(ctx)
+	return err == nil && state.GetRestore().GetPaused()
 }
 
 // anotherContinues waits until another gateway has confirmed that it continues the backup. That gateway's next restore
 // point will have all that this one has written. The first new heartbeat may have been under way already, so only the
-// second is proof. The result is false if this gateway gets the lease first, or ctx ends.
-func (s *Service) anotherContinues(ctx context.Context) bool {
+// second is proof. The result is false if this gateway gets the lease first, or ctx ends. failure is the error that the
+// other gateway reports.
+func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure error) {
 	const oldAndTwoNew = 3
-	seen := map[uint64]bool{}
+	seen, reported := map[uint64]bool{}, ""
 	for ok := true; ok && !s.leased.Load(); ok = ticks.Sleep(ctx, time.Second/2) {
 		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
 		for _, j := range status.Jobs {
 			if j.Job == client.BackupJob && j.Heartbeat != 0 {
-				seen[j.Heartbeat] = true
+				seen[j.Heartbeat], reported = true, j.Error
 			}
 		}
-		if len(seen) == oldAndTwoNew {
-			return true
+		if len(seen) < oldAndTwoNew {
+			continue
 		}
+		if reported != "" {
+			failure = errors.New("another gateway continues the backup, but reports an error: " + reported)
+		}
+		return true, failure
 	}
-	return false
+	return false, nil
 }
 
 // Close stops the service. A round that is under way is given up.

@@ -260,3 +260,16 @@ func TestStopWithAFailedSearchSaysThatThePointWasMade(t *testing.T) {
 		}
 	}
 }
+
+func TestStopWithoutTheLeaseFailsIfTheBackupDoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		for _, f.otherError = range []string{"", "the repository is gone"} {
+			s := f.service()
+			s.cfg.To, s.stop, s.finish = "repository", func() {}, func() {}
+			if err := s.Shutdown(); (err == nil) != (f.otherError == "") {
+				t.Errorf("the other gateway reports %q, and the stop returns %v", f.otherError, err)
+			}
+		}
+	})
+}

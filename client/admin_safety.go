@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -49,15 +51,55 @@ type StopAnswer struct {
 // OKToStop asks whether the store would keep all data and go on working without the named servers, disks and machines.
 // It reserves nothing. A name that om does not know is an InvalidArgument.
 func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, error) {
-	resp, err := c.submit(ctx, ompb.New(&ompb.CheckStop{Names: names}))
-	a := resp.GetStopAnswer()
+	a, err := c.checkStop(ctx, names)
+	if a.GetOk() && len(a.StoppingGateways) > 0 {
+		a, err = c.checkStopWithKeys(ctx, names, a)
+	}
 	return StopAnswer{a.GetOk(), a.GetServers(), a.GetNeighbours(), a.GetReasons()}, err
+}
+
+func (c *Client) checkStop(ctx context.Context, names []string) (*ompb.StopAnswer, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.CheckStop{Names: names}))
+	return resp.GetStopAnswer(), err
+}
+
+// checkStopWithKeys objects if only gateways that would stop can decrypt some objects. Finding that out takes long in a
+// large store, so om is asked again afterwards.
+func (c *Client) checkStopWithKeys(ctx context.Context, names []string,
+	before *ompb.StopAnswer) (*ompb.StopAnswer, error) {
+	failures, err := c.UnusableKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a, err := c.checkStop(ctx, names)
+	if !a.GetOk() || len(a.StoppingGateways) == 0 {
+		return a, err
+	}
+	if !slices.Equal(a.RemainingGateways, before.RemainingGateways) {
+		a.Reasons = append(a.Reasons, "A gateway has started or stopped while the encryption keys were tried.")
+	}
+	for _, failure := range failures {
+		decrypts := func(gateway string) bool { return !slices.Contains(failure.Gateways, gateway) }
+		if slices.ContainsFunc(a.StoppingGateways, decrypts) && !slices.ContainsFunc(a.RemainingGateways, decrypts) {
+			a.Reasons = append(a.Reasons, fmt.Sprintf("Some objects could not be read, because %s.", failure.Text()))
+		}
+	}
+	a.Ok = len(a.Reasons) == 0
+	return a, nil
+}
+
+// TestDisks has all datanodes write to their disks and look for deleted files. A later Status includes their findings.
+func (c *Client) TestDisks(ctx context.Context) error {
+	_, err := c.submit(ctx, ompb.New(&ompb.GetStatus{TestDisks: true}))
+	return err
 }
 
 // Announcement describes a gateway that takes requests.
 type Announcement struct {
 	Name            string // host name and port
+	IP              string // see ompb.AnnounceGateway
 	Machine, BootID string
+	HasVault        bool
 	Keys            []string // the fingerprints of its keys of server-side encryption
 
 	TrialID     string   // of the KeyTrial that the gateway answers, if any
@@ -70,21 +112,15 @@ type KeyTrial struct {
 	Keys []DataKey
 }
 
-// DataKey is the wrapped key of one object, see ompb.DataKey.
-type DataKey struct {
-	Kind, KeyID, Context string
-	Wrapped              []byte
-	InVault              bool
-}
-
 // AnnounceGateway tells om that a gateway takes requests. A later announcement must answer the returned trial.
 func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial, error) {
 	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
-		EncryptionKeys: a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
+		Ip: a.IP, HasVault: a.HasVault, EncryptionKeys: a.Keys,
+		Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
 	resp, err := c.submit(ctx, ompb.New(op))
 	trial := KeyTrial{ID: resp.GetKeyTrial().GetId()}
 	for _, key := range resp.GetKeyTrial().GetKeys() {
-		trial.Keys = append(trial.Keys, DataKey{key.Kind, key.KeyId, key.Context, key.Wrapped, key.InVault()})
+		trial.Keys = append(trial.Keys, dataKeyFrom(key))
 	}
 	return trial, err
 }

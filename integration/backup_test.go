@@ -429,6 +429,29 @@ func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
 	admin.run("backup restore " + dir + "/usb " + dir + "/new")
 }
 
+func TestWaitNoticesDeletedFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store := startLocal(t, dir+"/old")
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
+	check(t, os.WriteFile(dir+"/file", make([]byte, 1<<20), 0o600))
+	admin.run("sh bucket create /s3v/docs")
+	admin.run("sh key put /s3v/docs/key " + dir + "/file")
+	admin.run("backup run --new " + dir + "/usb")
+	admin.run("backup restore " + dir + "/usb " + dir + "/new")
+	store = startLocal(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+dir+"/usb")
+	admin = newOperator(t, "--om", store.om)
+	admin.run("backup wait")
+	logs, _ := filepath.Glob(dir + "/new/datanode-1/containers/*.log")
+	if len(logs) != 1 {
+		t.Fatalf("the containers are %v", logs)
+	}
+	check(t, os.Remove(logs[0]))
+	admin.run("backup wait") // the datanode copies the file, which it still has open
+	_, err := os.Stat(logs[0])
+	check(t, err)
+}
+
 // TestRehearsal resumes a restored store although its original still runs.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/keytrial"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/check"
-	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -59,7 +59,7 @@ func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
 }
 
 func (c *checkedStore) TryKeys(ctx context.Context, samples ompb.KeySamples) ([]*ompb.KeyFailure, error) {
-	return datakeys.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+	return keytrial.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
 		return c.t.keyTrials.Poll(question, c.t.gateways.Running(ctx, c.t.since)), nil
 	})
 }

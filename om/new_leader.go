@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
+	"github.com/mini-ozone/mini-ozone/internal/keytrial"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/check"
-	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/om/leases"
@@ -47,7 +47,7 @@ type leaderState struct {
 	jobs   *leases.Board
 
 	gateways  safety.Gateways
-	keyTrials datakeys.Trials
+	keyTrials keytrial.Trials
 }
 
 // follows reports whether a datanode has accepted this leader.

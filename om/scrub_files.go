@@ -1,11 +1,10 @@
 package om
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"os"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -33,10 +32,10 @@ type keyInUse struct {
 func (s *Server) scrubFiles() ([]*ompb.Finding, error) {
 	damage, err := s.node.Scrub()
 	for _, key := range s.keysInUse {
-		if stored, _ := uncached.ReadFile(key.path); bytes.Contains(stored, key.content) {
+		if stored, _ := uncached.ReadFile(key.path); keyfile.Keeps(stored, key.content) {
 			continue
 		}
-		saved := fmt.Sprintf("%s.in-use-%.4x", key.path, sha256.Sum256(key.content))
+		saved := keyfile.InUseName(key.path, key.content)
 		if _, err := atomicfile.CreateFile(saved, key.content); err != nil {
 			saved = "your copy of the key"
 		}

@@ -105,6 +105,10 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 // getStatus answers GetStatus. A request for only the free space skips the expensive census, because
 // any reader of a bucket can trigger such a request.
 func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
+	if req.TestDisks {
+		_, _, err := s.takeCensus(ctx, t, true)
+		return &ompb.ClusterStatus{}, err
+	}
 	if req.RoomFor == nil {
 		return s.Status(ctx)
 	}

@@ -14,8 +14,8 @@ import (
 
 // announce tells om regularly that this gateway takes requests, for "ozone admin ok-to-stop", until ctx ends.
 func (s *Server) announce(ctx context.Context) {
-	self := client.Announcement{Name: s.name(), Machine: s.cfg.Machine, BootID: bootid.Read(),
-		Keys: s.cfg.ClusterKeys.Fingerprints()}
+	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read(),
+		Keys: s.cfg.ClusterKeys.Fingerprints(), HasVault: s.cfg.KMS != nil}
 	var answering errgroup.Group // runs beside the announcements, which a slow Vault must not delay
 	answering.SetLimit(1)
 	send := func() {

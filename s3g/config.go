@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -137,6 +138,9 @@ func (cfg *Config) encryption(c *conf.Config) (err error) {
 		cfg.ClusterKeys, err = sse.ParseKeyring([]byte(lines))
 	case file != "":
 		cfg.ClusterKeys, err = sse.ReadKeyring(file)
+		if info, _ := os.Stat(file); info != nil && info.Mode().IsRegular() { // a pipe can be read only once
+			cfg.ClusterKeysFile = file
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("s3g: %w", err)

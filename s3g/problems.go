@@ -29,7 +29,7 @@ func (s *Server) reportProblems(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if s.store.ReportProblems(ctx, "s3g "+s.name(), problems) == nil {
+	if s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), problems) == nil {
 		s.reported = len(problems) > 0
 	}
 }
@@ -39,6 +39,15 @@ func (s *Server) name() string {
 	host, _ := os.Hostname() // "" is good enough
 	_, port, _ := net.SplitHostPort(cmp.Or(s.HTTPSAddr(), s.HTTPAddr()))
 	return net.JoinHostPort(host, port)
+}
+
+// ip tells apart gateways with the same name. It is "" if the gateway listens on all addresses, or on 127.0.0.1.
+func (s *Server) ip() string {
+	host, _, _ := net.SplitHostPort(cmp.Or(s.HTTPSAddr(), s.HTTPAddr()))
+	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() || host == "127.0.0.1" {
+		return ""
+	}
+	return host
 }
 
 // problems returns the problems of this gateway that om cannot detect.
@@ -59,21 +68,7 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 		}
 		all = append(all, p)
 	}
-	if missing := s.cfg.ClusterKeys.Missing(); len(missing) > 0 {
-		p := client.Problem{
-			Kind:    "encryption-keys-missing",
-			Error:   true,
-			Title:   "Keys of encrypted objects are missing",
-			Meaning: "Objects that were encrypted with them cannot be read.",
-			Action: "Find a copy of the old key file, and add its lines below those of the present one (sse.key in " +
-				"the data folder, or ozone.s3g.sse.key.file). If two keys have the same id, only one can be in " +
-				"the file: keep a copy of the other. Then restart the gateways.",
-		}
-		for _, id := range missing {
-			p.Items = append(p.Items, fmt.Sprintf("key %s on %s", id, s.name()))
-		}
-		all = append(all, p)
-	}
+	all = append(all, s.encryptionProblems()...)
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
 		host, _, err := net.SplitHostPort(address)
 		if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {
@@ -87,6 +82,40 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 			Action: "Set ozone.security.enabled to true on all servers. " +
 				"Or, if only people you trust can reach the ports, set it to false, which ends this warning.",
 			Items: []string{"S3 at " + address},
+		})
+	}
+	return all
+}
+
+// encryptionProblems reports encryption keys that are missing, or would be after a restart.
+func (s *Server) encryptionProblems() (all []client.Problem) {
+	if missing := s.gateway.encryption.MissingKeys(); len(missing) > 0 {
+		p := client.Problem{
+			Kind:    "encryption-keys-missing",
+			Error:   true,
+			Title:   "Keys of encrypted objects are missing",
+			Meaning: "Objects that were encrypted with them cannot be read.",
+			Action: "Find a copy of the old key file, and add its lines below those of the present one (sse.key in " +
+				"the data folder, or ozone.s3g.sse.key.file). If two keys have the same id, only one can be in " +
+				"the file: keep a copy of the other. Then restart the gateways.",
+		}
+		if s.cfg.KMS != nil {
+			p.Action = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +
+				"For keys that are not kept in Vault, do the following. " + p.Action
+		}
+		for _, id := range missing {
+			p.Items = append(p.Items, fmt.Sprintf("key %s on %s", id, s.name()))
+		}
+		all = append(all, p)
+	}
+	if s.cfg.FileLacksKeys() {
+		all = append(all, client.Problem{
+			Kind:    "encryption-key-file-changed",
+			Title:   "A key file is unreadable, or lacks an encryption key that is in use",
+			Meaning: "After a restart, objects that were encrypted with that key could not be read.",
+			Action: "Unless you have retired the key on purpose, put your copy of the file back. " +
+				"If you have no copy, download the encrypted objects before the gateway stops.",
+			Items: []string{s.cfg.ClusterKeysFile + " on " + s.name()},
 		})
 	}
 	return all

@@ -44,6 +44,9 @@ func (c *Cluster) gatewayConfig() (settings *conf.Config, cfg s3g.Config, err er
 	if err == nil {
 		err = c.checkConfiguredSSEKeys(cfg.ClusterKeys)
 	}
+	if !c.sseKeyConfigured() { // the check of the store verifies its own key files, and the disks may sleep until then
+		cfg.ClusterKeysFile = ""
+	}
 	return settings, cfg, err
 }
 

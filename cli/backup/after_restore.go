@@ -13,9 +13,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/keytrial"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -154,6 +154,9 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 			`the backup, and repeat this command. Otherwise the backup lacks them, and "ozone backup verify" lists `+
 			"the damaged files. Put good copies back: the store reads them within an hour, or after a restart")
 	}
+	if err := c.TestDisks(ctx); err != nil {
+		return err
+	}
 	again := true
 	_, err := awaitChecks(ctx, s, c)
 	for err == nil && again { // a new leader may have answered meanwhile
@@ -172,16 +175,8 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 
 // checkKeys fails unless every running gateway can use each encryption key that the objects need.
 func checkKeys(ctx context.Context, c *client.Client) error {
-	samples := ompb.KeySamples{}
-	_, err := backup.EachDataKey(ctx, c, 0, func(key *ompb.DataKey) error { samples.Add(key); return nil })
-	if err != nil {
-		return err
-	}
-	failures, err := datakeys.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
-		state, err := c.BackupState(ctx, &ompb.GetBackupState{KeyTrial: question})
-		return state.GetKeyTrial(), err
-	})
-	if errors.Is(err, datakeys.ErrNoGateway) {
+	failures, err := c.UnusableKeys(ctx)
+	if errors.Is(err, keytrial.ErrNoGateway) {
 		return ozerr.New(ozerr.Unavailable, "%v: start a gateway, and repeat this command", err)
 	} else if len(failures) == 0 {
 		return err
@@ -191,7 +186,7 @@ func checkKeys(ctx context.Context, c *client.Client) error {
 		advice = "Check that Vault works and that mini.s3g.kms.vault.* is set as in the original store"
 	}
 	return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but %s. %s. If the key is lost for good, "+
-		"delete and purge those objects", failures[0].Text(), advice)
+		"delete and purge the objects that cannot be read", failures[0].Text(), advice)
 }
 
 func newResumeCommand(s *cli.Session) *cobra.Command {

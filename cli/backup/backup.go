@@ -198,11 +198,13 @@ func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.V
 	if err != nil {
 		return err
 	}
+	noted := false
 	for _, chain := range v.Chains() {
 		last, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
 		if err != nil {
 			return err
 		}
+		noted = noted || noteFurtherKeys(s, last, settings)
 		err = restore.TryKeys(ctx, at, last, keyrings(last, settings))
 		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
 			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+

@@ -222,6 +222,7 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 	bar := cli.NewProgress(r.Err, -1, "metadata")
 	defer bar.Close()
 	r.Progress, r.Keyrings = bar.Add, keyrings(point, settings)
+	noteFurtherKeys(r.Session, point, settings)
 	return restore.Restore(ctx, at, point, r.Options)
 }
 
@@ -235,6 +236,21 @@ func keyrings(point *backup.Loaded, settings *conf.Config) (rings []backup.Keyri
 		}
 	}
 	return rings
+}
+
+// noteFurtherKeys says so if the settings have keys that a restore point lacks, because a success may depend on them.
+func noteFurtherKeys(s *cli.Session, point *backup.Loaded, settings *conf.Config) (noted bool) {
+	text, _ := backup.EncryptionKeys(settings) // as in keyrings
+	configured, err := sse.ParseKeyring(text)
+	if err != nil {
+		return false
+	}
+	if stored, err := sse.ParseKeyring(point.Files[0].EncryptionKeys); err == nil && stored.Includes(configured) {
+		return false
+	}
+	fmt.Fprintf(s.Err, "Note: your settings have encryption keys that the restore point of %s lacks. "+
+		"Objects may need these keys, so keep them, and give them to a restored store.\n", timeOf(point.Point))
+	return true
 }
 
 func secretKeyFile(key []byte) []byte {

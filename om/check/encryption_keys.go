@@ -30,7 +30,11 @@ func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
 		m.add(ompb.Finding_WARNING, KindUnchecked, "%v", err)
 	}
 	for _, failure := range failures {
-		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
+		text := failure.Text()
+		if failure.Key.KeyChecksum == "" { // two keys with this name look alike
+			text += "; some of these objects may still be readable"
+		}
+		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", text)
 		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
 			finding.MoreObjects = finding.MoreObjects || i == namesPerKey
 			m.name(finding, name)

@@ -1,5 +1,5 @@
 // Package datakeys lists the data keys that were wrapped with a key of the gateways or of Vault. They show which
-// encryption keys a store needs. om has none of those keys, so it asks the gateways to try samples.
+// encryption keys a store needs.
 package datakeys
 
 import (

@@ -2,7 +2,11 @@
 // answers are pure functions of a Census. DESIGN.md says how om takes one.
 package safety
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
 
 // Census lists the servers of a store, and what they have.
 type Census struct {
@@ -35,7 +39,7 @@ type Server struct {
 	BootID        string // the same for all processes on one kernel
 	Machine, Rack string // as configured
 
-	Keys []string // of a gateway: the fingerprints of its encryption keys, of which the first encrypts
+	Announced *ompb.AnnounceGateway // of a gateway; the first of its encryption keys encrypts new objects
 }
 
 // Disk is a directory of a server.

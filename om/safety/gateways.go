@@ -38,7 +38,7 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 	if g.byID == nil {
 		g.byID = map[string]announcement{}
 	}
-	id := "gateway " + a.Name + " " + a.BootId
+	id := "gateway " + a.Title() + " " + a.BootId
 	if _, known := g.byID[id]; !known {
 		maps.DeleteFunc(g.byID, func(_ string, old announcement) bool { return time.Since(old.at) > gatewaysKept })
 		if len(g.byID) >= maxGateways {
@@ -97,9 +97,12 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
 		a := g.byID[id]
-		host, _, _ := net.SplitHostPort(a.Name) // "" is no name
-		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Name, Names: []string{a.Name, host},
-			Machine: a.Machine, BootID: a.BootId, Keys: a.EncryptionKeys}
+		host, port, _ := net.SplitHostPort(a.Name) // "" is no name
+		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Title(), Names: []string{a.Name, host},
+			Machine: a.Machine, BootID: a.BootId, Announced: a.AnnounceGateway}
+		if a.Ip != "" {
+			s.Names = append(s.Names, net.JoinHostPort(a.Ip, port))
+		}
 		switch {
 		case a.at.After(asked):
 			s.Condition = Good
@@ -129,8 +132,8 @@ func decryptionServices(gateways []Server) (services []Service) {
 	running := slices.DeleteFunc(slices.Clone(gateways), func(s Server) bool { return s.Condition == Gone })
 	inUse := map[string]bool{}
 	for _, s := range running {
-		if len(s.Keys) > 0 {
-			inUse[s.Keys[0]] = true
+		if keys := s.Announced.GetEncryptionKeys(); len(keys) > 0 {
+			inUse[keys[0]] = true
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(inUse)) {
@@ -138,7 +141,7 @@ func decryptionServices(gateways []Server) (services []Service) {
 		service := Service{Group: Group{Need: 1},
 			Outage: "No other gateway has the encryption key " + id + ", so its objects could not be read."}
 		for _, s := range running {
-			if slices.Contains(s.Keys, key) {
+			if slices.Contains(s.Announced.GetEncryptionKeys(), key) {
 				service.Copies = append(service.Copies, Copy{s.ID, Good})
 			}
 		}
@@ -147,6 +150,28 @@ func decryptionServices(gateways []Server) (services []Service) {
 		}
 	}
 	return services
+}
+
+// gatewaysToTry returns the running gateways that would stop and those that would remain. It returns nothing if their
+// announcements prove that the remaining ones have every encryption key, which is never the case with Vault.
+func (c *Census) gatewaysToTry(stopped []int) (stopping, remaining []string) {
+	var leavingKeys, remainingKeys []string
+	vault := false
+	for i, s := range c.Servers {
+		switch a := s.Announced; {
+		case a == nil || s.Condition == Gone:
+		case slices.Contains(stopped, i):
+			stopping, leavingKeys = append(stopping, a.Title()), append(leavingKeys, a.EncryptionKeys...)
+			vault = vault || a.HasVault
+		case s.Condition == Good:
+			remaining, remainingKeys = append(remaining, a.Title()), append(remainingKeys, a.EncryptionKeys...)
+		}
+	}
+	lost := func(key string) bool { return !slices.Contains(remainingKeys, key) }
+	if vault || slices.ContainsFunc(leavingKeys, lost) {
+		return stopping, remaining
+	}
+	return nil, nil
 }
 
 // restoreService needs every running gateway, because om does not know which of them can read the backup.

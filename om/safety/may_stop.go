@@ -20,6 +20,7 @@ func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 	}
 	answer := &ompb.StopAnswer{Reasons: x.objections(stopped)}
 	answer.Ok = len(answer.Reasons) == 0
+	answer.StoppingGateways, answer.RemainingGateways = c.gatewaysToTry(stopped)
 	if silent := x.silent(); !answer.Ok && len(silent) > 0 {
 		answer.Reasons = append(answer.Reasons,
 			"These have not answered, and do not count: "+strings.Join(silent, ", ")+".")

@@ -178,6 +178,15 @@ func TestGatewaysThatAreNeeded(t *testing.T) {
 	}
 }
 
+func TestGatewaysWithTheSamePortOnOneHostAreToldApart(t *testing.T) {
+	var g Gateways
+	g.Announce(&ompb.AnnounceGateway{Name: "a:1", Ip: "10.0.0.1"})
+	g.Announce(&ompb.AnnounceGateway{Name: "a:1", Ip: "10.0.0.2"})
+	if gateways, _ := g.since(time.Time{}); len(gateways) != 2 {
+		t.Errorf("the gateways are %v", gateways)
+	}
+}
+
 // Two datanodes take a write if the others are stopped, but not while a full one runs.
 func TestFullDatanodeRaisesTheNeedOfWrites(t *testing.T) {
 	c := threeMachines()

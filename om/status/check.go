@@ -25,9 +25,9 @@ func failedCheck(f *Facts) *ompb.Problem {
 	title := fmt.Sprintf("The last check of the store failed (%s)", f.relative(time.Unix(0, last.FinishedNs)))
 	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
 		return problem("check-incomplete", ompb.Problem_WARNING, title,
-			"Some copies of data or metadata were missing or damaged, or could not be checked.",
-			`Data are repaired and checked again by themselves. To check now, run "ozone admin check". `+
-				"docs/check.md explains the findings.", items)
+			"Some keys, or some copies of data or metadata, were missing or damaged, or could not be checked.",
+			"The store repairs copies by itself, but only you can replace a key: see docs/check.md. "+
+				`To check again now, run "ozone admin check".`, items)
 	}
 	meaning := "The metadata contradicts itself or the " + f.holder() + "s."
 	if last.DeletionsStopped {

@@ -38,7 +38,7 @@ func (e *Encryption) dataKey(writtenNs int64) *DataKey {
 }
 
 // InVault reports whether Vault has the encryption key that unwraps the data key.
-func (k *DataKey) InVault() bool { return bytes.HasPrefix(k.Wrapped, []byte(vaultPrefix)) }
+func (k *DataKey) InVault() bool { return bytes.HasPrefix(k.GetWrapped(), []byte(vaultPrefix)) }
 
 // WrappedBy returns a text that is equal for data keys which need the same encryption key.
 func (k *DataKey) WrappedBy() string {

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: ompb/data_keys.proto
 
-// Which encryption keys a store needs, and whether its gateways have them. See package om/datakeys.
+// Which encryption keys a store needs, and whether its gateways have them. See om/datakeys and internal/keytrial.
 
 package ompb
 

@@ -11774,7 +11774,9 @@ func (x *NodeList) GetNodes() []*NodeInfo {
 type GetStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If this is set, the response has only the room, for a bucket with this redundancy.
-	RoomFor       *ReplicationConfig `protobuf:"bytes,1,opt,name=room_for,json=roomFor,proto3" json:"room_for,omitempty"`
+	RoomFor *ReplicationConfig `protobuf:"bytes,1,opt,name=room_for,json=roomFor,proto3" json:"room_for,omitempty"`
+	// If this is set, all servers test their disks as for CheckStop, and the response is empty.
+	TestDisks     bool `protobuf:"varint,2,opt,name=test_disks,json=testDisks,proto3" json:"test_disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11814,6 +11816,13 @@ func (x *GetStatus) GetRoomFor() *ReplicationConfig {
 		return x.RoomFor
 	}
 	return nil
+}
+
+func (x *GetStatus) GetTestDisks() bool {
+	if x != nil {
+		return x.TestDisks
+	}
+	return false
 }
 
 type ClusterStatus struct {
@@ -21422,9 +21431,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tremaining\x18\x06 \x01(\x04R\tremaining\"\v\n" +
 	"\tListNodes\"4\n" +
 	"\bNodeList\x12(\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"C\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.om.NodeInfoR\x05nodes\"b\n" +
 	"\tGetStatus\x126\n" +
-	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\"\xb1\x06\n" +
+	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\x12\x1d\n" +
+	"\n" +
+	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\xb1\x06\n" +
 	"\rClusterStatus\x12)\n" +
 	"\x06safety\x18\x84\a \x01(\v2\x10.ozone.om.SafetyR\x06safety\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +

@@ -248,13 +248,17 @@ func (x *CheckStop) GetNames() []string {
 }
 
 type StopAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ok            bool                   `protobuf:"varint,1,opt,name=ok,proto3" json:"ok,omitempty"`
-	Servers       []string               `protobuf:"bytes,2,rep,name=servers,proto3" json:"servers,omitempty"`       // what the names stand for
-	Neighbours    []string               `protobuf:"bytes,3,rep,name=neighbours,proto3" json:"neighbours,omitempty"` // other servers on the same machines, which must go on running
-	Reasons       []string               `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`       // why not, in sentences
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Ok         bool                   `protobuf:"varint,1,opt,name=ok,proto3" json:"ok,omitempty"`
+	Servers    []string               `protobuf:"bytes,2,rep,name=servers,proto3" json:"servers,omitempty"`       // what the names stand for
+	Neighbours []string               `protobuf:"bytes,3,rep,name=neighbours,proto3" json:"neighbours,omitempty"` // other servers on the same machines, which must go on running
+	Reasons    []string               `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`       // why not, in sentences
+	// These are set if a gateway that stops may be the only one that can decrypt some objects. The answer ok then holds
+	// only after a KeyTrial, which may take longer than one request.
+	StoppingGateways  []string `protobuf:"bytes,5,rep,name=stopping_gateways,json=stoppingGateways,proto3" json:"stopping_gateways,omitempty"`
+	RemainingGateways []string `protobuf:"bytes,6,rep,name=remaining_gateways,json=remainingGateways,proto3" json:"remaining_gateways,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StopAnswer) Reset() {
@@ -315,6 +319,20 @@ func (x *StopAnswer) GetReasons() []string {
 	return nil
 }
 
+func (x *StopAnswer) GetStoppingGateways() []string {
+	if x != nil {
+		return x.StoppingGateways
+	}
+	return nil
+}
+
+func (x *StopAnswer) GetRemainingGateways() []string {
+	if x != nil {
+		return x.RemainingGateways
+	}
+	return nil
+}
+
 // AnnounceGateway tells the leader that a gateway takes requests.
 type AnnounceGateway struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -323,7 +341,9 @@ type AnnounceGateway struct {
 	FeatureLevel   uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`      // of its release
 	Machine        string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                                     // its setting mini.machine.name
 	EncryptionKeys []string               `protobuf:"bytes,5,rep,name=encryption_keys,json=encryptionKeys,proto3" json:"encryption_keys,omitempty"` // the id and the checksum of each of its keys of server-side encryption
+	HasVault       bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                  // it is configured to use Vault
 	Answer         *KeyTrialAnswer        `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`                                       // to a KeyTrial in the response to an earlier announcement
+	Ip             string                 `protobuf:"bytes,8,opt,name=ip,proto3" json:"ip,omitempty"`                                               // on which it listens; "": on all addresses, or on 127.0.0.1
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -393,11 +413,25 @@ func (x *AnnounceGateway) GetEncryptionKeys() []string {
 	return nil
 }
 
+func (x *AnnounceGateway) GetHasVault() bool {
+	if x != nil {
+		return x.HasVault
+	}
+	return false
+}
+
 func (x *AnnounceGateway) GetAnswer() *KeyTrialAnswer {
 	if x != nil {
 		return x.Answer
 	}
 	return nil
+}
+
+func (x *AnnounceGateway) GetIp() string {
+	if x != nil {
+		return x.Ip
+	}
+	return ""
 }
 
 // Place is where an om keeps its metadata.
@@ -483,7 +517,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\bmachines\x18\x02 \x01(\rR\bmachines\x12\x14\n" +
 	"\x05racks\x18\x03 \x01(\rR\x05racks\"!\n" +
 	"\tCheckStop\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"p\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xcc\x01\n" +
 	"\n" +
 	"StopAnswer\x12\x0e\n" +
 	"\x02ok\x18\x01 \x01(\bR\x02ok\x12\x18\n" +
@@ -491,14 +525,18 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\n" +
 	"neighbours\x18\x03 \x03(\tR\n" +
 	"neighbours\x12\x18\n" +
-	"\areasons\x18\x04 \x03(\tR\areasons\"\xde\x01\n" +
+	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
+	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\x85\x02\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
 	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\x12\x18\n" +
 	"\amachine\x18\x04 \x01(\tR\amachine\x12'\n" +
-	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x120\n" +
-	"\x06answer\x18\a \x01(\v2\x18.ozone.om.KeyTrialAnswerR\x06answerJ\x04\b\x06\x10\a\"Y\n" +
+	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x12\x1b\n" +
+	"\thas_vault\x18\x06 \x01(\bR\bhasVault\x120\n" +
+	"\x06answer\x18\a \x01(\v2\x18.ozone.om.KeyTrialAnswerR\x06answer\x12\x0e\n" +
+	"\x02ip\x18\b \x01(\tR\x02ip\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +

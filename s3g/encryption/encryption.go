@@ -24,6 +24,8 @@ import (
 type MasterKeys struct {
 	// ClusterKeys encrypt the data keys of SSE-S3. Without them, requests for SSE-S3 return 501.
 	ClusterKeys *sse.Keyring
+	// ClusterKeysFile must keep the ClusterKeys for the next start; "" if the gateway need not watch a file.
+	ClusterKeysFile string
 	// KMS encrypts the data keys of SSE-KMS. Without it, requests for aws:kms return 501, unless StaticKMS lets
 	// them use the cluster keys.
 	KMS                  *sse.Vault
@@ -52,6 +54,7 @@ type Service struct {
 	store  storage.Store
 	access *access.Control
 	Plain  plainBuckets
+	failed failedKeys
 }
 
 // New returns the encryption of the objects in store.
@@ -194,6 +197,14 @@ func randomETag() string {
 
 // DataKey unwraps the data key of an object or upload.
 func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
+	key, err := k.unwrap(ctx, e, customer)
+	if err != nil && e.Kind != sse.KindCustomer && ctx.Err() == nil {
+		k.failed.add(e.DataKey())
+	}
+	return key, err
+}
+
+func (k *Service) unwrap(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
 	switch {
 	case e.Kind == sse.KindCustomer && customer != nil:
 		key, err := sse.Unwrap(customer.key, e.Kind, "", e.WrappedKey)
@@ -207,11 +218,10 @@ func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *C
 		if key, ok := k.cfg.ClusterKeys.UnwrapKMS(e.KeyID, e.Context, e.WrappedKey); ok {
 			return key, nil
 		}
-		if k.cfg.KMS != nil {
+		if k.cfg.KMS != nil && e.DataKey().InVault {
 			key, err := k.cfg.KMS.Unwrap(ctx, e.KeyID, e.Context, e.WrappedKey)
 			return key, kmsError(err)
 		}
-		k.cfg.ClusterKeys.NoteMissing(e.KeyID)
 	}
 	return sse.DataKey{}, s3err.InternalError.Wrap(errors.New("no key for objects encrypted with " + e.Kind +
 		" is configured"))

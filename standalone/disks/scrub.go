@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -70,7 +72,7 @@ func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 }
 
 // scrubKeys replaces key files that differ from the key in use, if at least half of the disks have that key. Otherwise
-// an operator may have changed the key for the next start.
+// an operator may have changed the key for the next start, so the key in use is only saved beside the files.
 func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 	otherThan := func(key []byte, all []outcome[[]byte]) []outcome[[]byte] {
 		return slices.DeleteFunc(slices.Clone(all), func(o outcome[[]byte]) bool {
@@ -80,18 +82,31 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 	for name, key := range s.keys {
 		all := s.readEverywhere(ctx, name)
 		wrong := otherThan(key, all)
-		if len(wrong) == 0 || len(otherThan(wrong[0].value, all)) == 0 {
+		if len(wrong) == 0 || (len(otherThan(wrong[0].value, all)) == 0 && keyfile.Keeps(wrong[0].value, key)) {
 			continue
 		}
 		for _, o := range wrong {
-			err := errors.New("most disks do not have the key that is in use")
+			var err error
 			if 2*len(wrong) <= len(all) {
 				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, o.err == nil) })
+			} else {
+				err = s.saveKeyInUse(ctx, o.Disk, name)
 			}
 			repairs = append(repairs, outcome[string]{o.Disk, name, err})
 		}
 	}
 	return repairs
+}
+
+// saveKeyInUse saves a key that may exist only in memory, and returns what the operator must be told.
+func (s *Set) saveKeyInUse(ctx context.Context, d *Disk, name string) error {
+	saved := keyfile.InUseName(name, s.keys[name])
+	advice := filepath.Base(saved)
+	if s.Do(ctx, d, func() error { return replaceFile(d.root, saved, s.keys[name]) }) != nil {
+		advice = "your copy of the key"
+	}
+	return fmt.Errorf("most disks do not have the key that is in use; unless you have changed the key, "+
+		"replace the file with %s", advice)
 }
 
 // readEverywhere reads a file from all disks in use, and leaves out the disks that fail or hang meanwhile.

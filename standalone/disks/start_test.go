@@ -159,6 +159,20 @@ func TestDamagedLabel(t *testing.T) {
 	s.want("+++")
 }
 
+func TestScrubSavesAKeyThatAllDisksHaveLost(t *testing.T) {
+	s := newShelf(t, 2)
+	for content, want := range map[string]int{"a new key\nthe key\n": 0, "a new key\n": 2} {
+		s.write(s.path(1, SSEKey), content)
+		s.write(s.path(2, SSEKey), content)
+		if damage, err := s.set.Journal(t.Context()).Scrub(); len(damage) != want || err != nil {
+			t.Errorf("with %q: %v, %v", content, damage, err)
+		}
+	}
+	if saved, _ := filepath.Glob(s.path(1, SSEKey+".in-use-*")); len(saved) != 1 || s.read(saved[0]) != "the key\n" {
+		t.Errorf("the key in use was saved as %v", saved)
+	}
+}
+
 func TestDamagedKeyIsOutvoted(t *testing.T) {
 	s := newShelf(t, 2)
 	s.stop()

@@ -12,7 +12,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -36,13 +35,7 @@ type Keyring struct {
 	ids  []string
 	keys map[string][]byte
 	kms  bool // see ServesKMS
-
-	mu      sync.Mutex
-	missing []string // see Missing
 }
-
-// maxMissing limits the ids that Missing returns.
-const maxMissing = 10
 
 // maxKeyID is the largest length of the id of a key. om has the same limit.
 const maxKeyID = 64
@@ -163,14 +156,9 @@ func (k *Keyring) Wrap(key DataKey) (wrapped []byte, id string) {
 func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 	master := k.keys[id]
 	if master == nil {
-		k.NoteMissing(id)
 		return DataKey{}, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
-	key, err := Unwrap(master, KindS3, id, wrapped)
-	if err != nil {
-		k.NoteMissing(id)
-	}
-	return key, err
+	return Unwrap(master, KindS3, id, wrapped)
 }
 
 // kmsKey returns the key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if there is
@@ -221,26 +209,4 @@ func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) error 
 		return errors.New("another key has this id")
 	}
 	return nil
-}
-
-// NoteMissing adds the id of a key to those that Missing returns. The keyring may be nil.
-func (k *Keyring) NoteMissing(id string) {
-	if k == nil {
-		return
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if len(k.missing) < maxMissing && !slices.Contains(k.missing, id) {
-		k.missing = append(k.missing, id)
-	}
-}
-
-// Missing returns the ids of keys that objects needed and the keyring does not have.
-func (k *Keyring) Missing() []string {
-	if k == nil {
-		return nil
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.Clone(k.missing)
 }

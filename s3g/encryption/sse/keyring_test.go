@@ -43,18 +43,12 @@ func TestRotation(t *testing.T) {
 	if _, err := gone.Unwrap(id, wrapped); !errors.Is(err, ErrUnknownKey) {
 		t.Errorf("without the key: %v", err)
 	}
-	if m := gone.Missing(); !slices.Equal(m, []string{id}) {
-		t.Errorf("missing keys: %v", m)
-	}
 	other, err := ParseKeyring([]byte(line("k1", 'c')))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := other.Unwrap(id, wrapped); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("another key of that id: %v", err)
-	}
-	if m := other.Missing(); !slices.Equal(m, []string{id}) {
-		t.Errorf("missing keys, with another key of that id: %v", m)
 	}
 }
 

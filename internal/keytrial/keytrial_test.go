@@ -1,4 +1,4 @@
-package datakeys
+package keytrial
 
 import (
 	"errors"

@@ -1,4 +1,6 @@
-package datakeys
+// Package keytrial finds out whether the gateways can decrypt the objects of a store. om has no encryption keys, so it
+// asks every gateway to unwrap some data keys, which also tests the gateway's access to Vault.
+package keytrial
 
 import (
 	"cmp"
@@ -61,7 +63,7 @@ type trial struct {
 
 type gatewayID struct{ name, bootID string }
 
-func idOf(gateway *ompb.AnnounceGateway) gatewayID { return gatewayID{gateway.Name, gateway.BootId} }
+func idOf(gateway *ompb.AnnounceGateway) gatewayID { return gatewayID{gateway.Title(), gateway.BootId} }
 
 // Exchange takes the answer in an announcement, if any. It returns a question that the gateway has yet to answer, or
 // nil.
@@ -111,7 +113,7 @@ func (t *trial) result(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
 		failure := &ompb.KeyFailure{Key: key}
 		for _, gateway := range running {
 			if why := t.errors[idOf(gateway)][i]; why != "" {
-				failure.Gateways = append(failure.Gateways, gateway.Name)
+				failure.Gateways = append(failure.Gateways, gateway.Title())
 				failure.Error = cmp.Or(failure.Error, why)
 			}
 		}

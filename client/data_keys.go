@@ -1,0 +1,57 @@
+package client
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/keytrial"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// DataKey is the wrapped key of one object, see ompb.DataKey.
+type DataKey struct {
+	Kind, KeyID, Context string
+	Wrapped              []byte
+	InVault              bool
+}
+
+func dataKeyFrom(k *ompb.DataKey) DataKey {
+	return DataKey{k.GetKind(), k.GetKeyId(), k.GetContext(), k.GetWrapped(), k.InVault()}
+}
+
+// DataKey returns the wrapped key of an object. The result is empty if the client has the key.
+func (e *Encryption) DataKey() DataKey {
+	return dataKeyFrom((&ompb.KeyInfo{Encryption: encryptionTo(e)}).DataKey())
+}
+
+// EachDataKey calls visit, until that fails, for at least the data keys that were written after an index of om's log.
+// A later call with the returned index visits all that this call has not seen.
+func (c *Client) EachDataKey(ctx context.Context, after uint64,
+	visit func(*ompb.DataKey) error) (index uint64, _ error) {
+	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: from})
+		if err != nil {
+			return 0, err
+		}
+		for _, key := range state.DataKeys.GetKeys() {
+			if err := visit(key); err != nil {
+				return 0, err
+			}
+		}
+		index, from = cmp.Or(index, state.DataKeys.GetIndex()), state.DataKeys.GetNext()
+	}
+	return index, nil
+}
+
+// UnusableKeys returns the encryption keys that objects need, and that some running gateway cannot use. It reads the
+// rows of all objects. The error is keytrial.ErrNoGateway if there are encrypted objects, but no gateway runs.
+func (c *Client) UnusableKeys(ctx context.Context) ([]*ompb.KeyFailure, error) {
+	samples := ompb.KeySamples{}
+	if _, err := c.EachDataKey(ctx, 0, func(key *ompb.DataKey) error { samples.Add(key); return nil }); err != nil {
+		return nil, err
+	}
+	return keytrial.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{KeyTrial: question})
+		return state.GetKeyTrial(), err
+	})
+}

@@ -1,0 +1,26 @@
+package keyfile
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+)
+
+// Keeps reports whether the present content of a key file has every line that the file had when it was loaded.
+func Keeps(present, loaded []byte) bool {
+	lines := map[string]bool{"": true}
+	for line := range bytes.Lines(present) {
+		lines[string(bytes.TrimSpace(line))] = true
+	}
+	for line := range bytes.Lines(loaded) {
+		if !lines[string(bytes.TrimSpace(line))] {
+			return false
+		}
+	}
+	return true
+}
+
+// InUseName returns the name under which a server saves the keys that it has loaded, if their file has lost them.
+func InUseName(path string, loaded []byte) string {
+	return fmt.Sprintf("%s.in-use-%.4x", path, sha256.Sum256(loaded))
+}

@@ -1,0 +1,138 @@
+package s3g_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
+)
+
+// gatewayWithKeys adds a gateway to a store, and returns the URL of a bucket there.
+func gatewayWithKeys(t *testing.T, store *ozonetest.Cluster, keys encryption.MasterKeys) string {
+	cfg := s3g.DefaultConfig()
+	cfg.HTTPAddress, cfg.AdminAddress, cfg.MasterKeys = "127.0.0.1:0", "", keys
+	s, err := s3g.Open(cfg, store.Client(), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	url := "http://" + s.HTTPAddr() + "/encrypted"
+	ask(t, "PUT", url, "")
+	return url
+}
+
+func putWithKMS(t *testing.T, url, id string) {
+	t.Helper()
+	status, _, answer := ask(t, "PUT", url, "secret", sseName, "aws:kms", sseName+"-aws-kms-key-id", id)
+	if status != 200 {
+		t.Fatalf("PUT: %d %s", status, answer)
+	}
+}
+
+func TestLastGatewayThatDecryptsAnObjectMustNotStop(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	secret := ":" + strings.Repeat("A", 43) + "=\n"
+	ring, err := sse.ParseKeyring([]byte("current" + secret + "old" + secret))
+	if err != nil {
+		t.Fatal(err)
+	}
+	vault, err := sse.NewVault(ssetest.Vault(t, false, "old"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, keys := range map[string]encryption.MasterKeys{
+		"key file": {ClusterKeys: ring, StaticKMS: true},
+		"Vault":    {KMS: vault},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			store := ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", "current"+secret))
+			url := gatewayWithKeys(t, store, keys)
+			awaitStopAnswer(t, store, url, "")
+			putWithKMS(t, url+"/key", "old")
+			awaitStopAnswer(t, store, url, `cannot use the encryption key "old"`)
+			gatewayWithKeys(t, store, keys)
+			awaitStopAnswer(t, store, url, "")
+		})
+	}
+}
+
+// awaitStopAnswer asks whether the gateway of a URL may stop, until the answer is no with the given reason, or yes if
+// the reason is "". A gateway that announces itself late causes another no, but a wrong yes is never acceptable.
+func awaitStopAnswer(t *testing.T, store *ozonetest.Cluster, url, reason string) {
+	t.Helper()
+	host, _ := os.Hostname()
+	name := host + strings.TrimSuffix(strings.TrimPrefix(url, "http://127.0.0.1"), "/encrypted")
+	for began := time.Now(); ; {
+		answer, err := store.Client().OKToStop(t.Context(), name)
+		if answer.OK == (reason == "") && strings.Contains(strings.Join(answer.Reasons, " "), reason) {
+			return
+		} else if answer.OK || time.Since(began) > 2*time.Minute {
+			t.Fatalf("the answer is %+v, %v; want the reason %q", answer, err, reason)
+		}
+	}
+}
+
+func TestStatusReportsVaultWhileReadsFail(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	store, cfg := ozonetest.Start(t), ssetest.Vault(t, false, "remote")
+	vault, err := sse.NewVault(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	setToken := func(token string) {
+		if err := os.WriteFile(cfg.TokenFile, []byte(token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	url := gatewayWithKeys(t, store, encryption.MasterKeys{KMS: vault}) + "/key"
+	putWithKMS(t, url, "remote")
+	setToken("expired")
+	ask(t, "GET", url, "")
+	awaitProblem(t, store, "encryption-keys-missing", true)
+	setToken(ssetest.Token)
+	awaitProblem(t, store, "encryption-keys-missing", false)
+}
+
+func TestStatusReportsALostKeyFile(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "sse.key")
+	if err := sse.CreateKeyFile(file); err != nil {
+		t.Fatal(err)
+	}
+	store := ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.key.file", file))
+	if err := os.WriteFile(file, sse.NewKeyFile(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	awaitProblem(t, store, "encryption-key-file-changed", true)
+}
+
+// awaitProblem waits until the status has a kind of problem, or no longer has it.
+func awaitProblem(t *testing.T, store *ozonetest.Cluster, kind string, want bool) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	ofKind := func(p client.Problem) bool { return p.Kind == kind }
+	for range ticks.Every(ctx, 200*time.Millisecond) {
+		if status, err := store.Client().Status(ctx); err == nil && slices.ContainsFunc(status.Problems, ofKind) == want {
+			return
+		}
+	}
+	t.Fatalf("whether the status has the problem %s has not become %v", kind, want)
+}
