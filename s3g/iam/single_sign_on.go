@@ -225,8 +225,15 @@ func (c *call) beginSignOn(p *Provider) (fields, error) {
 func jwtKeys(claims map[string]any) map[string][]string {
 	keys := map[string][]string{"jwt:groups": claimValues(claims["groups"])}
 	for name, value := range claims {
-		if text, _ := value.(string); text != "" && authz.IsClaimKey("jwt:"+name) {
-			keys["jwt:"+name] = []string{text}
+		text, _ := value.(string)
+		lower := strings.ToLower(name)
+		switch key := "jwt:" + lower; {
+		case text == "" || !authz.IsClaimKey(key):
+		case name == lower:
+			keys[key] = []string{text}
+		case claims[lower] == nil: // MinIO ignores the case of names, so its Deny must apply here too
+			keys[key] = []string{text}
+			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], key)
 		}
 	}
 	for _, name := range []string{"email", "phone_number"} {

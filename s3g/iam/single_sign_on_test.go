@@ -143,6 +143,8 @@ func TestAmbiguousClaims(t *testing.T) {
 		{equals("jwt:phone_number", "1"), claims{"phone_number": "1", "phone_number_verified": false}, false, true},
 		{equals("jwt:groups", "interns"), claims{"groups": "staff, interns"}, false, true},
 		{equals("jwt:groups", "interns"), claims{"groups": []any{"staff,interns"}}, false, false},
+		{equals("jwt:email", "a@b"), claims{"Email": "a@b"}, false, true},
+		{equals("jwt:email", "a@b"), claims{"Email": "c@d", "email": "a@b"}, true, true},
 		{equals("jwt:groups", "cn=a,ou=b"), claims{"groups": "cn=a,ou=b"}, true, true},
 		{equals("aws:groups", "interns"), claims{"groups": "staff,interns"}, false, true},
 	} {

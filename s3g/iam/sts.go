@@ -116,7 +116,7 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 	percent := len(sealed) * 100 / maxSealed
 	if percent > 100 {
 		return nil, fail(http.StatusBadRequest, "PackedPolicyTooLarge",
-			"The session policies and tags use %d%% of the allowed size.", percent)
+			"The session policies, tags and claims (such as groups) use %d%% of the allowed size.", percent)
 	}
 	result := fields{{"Credentials", fields{
 		{"AccessKeyId", t.Key}, {"SecretAccessKey", secret}, {"SessionToken", sealed}, {"Expiration", expires},

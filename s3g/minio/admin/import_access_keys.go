@@ -56,6 +56,9 @@ func (i *importer) parentless(user string) string {
 	switch {
 	case i.users[user], i.iam.IsRoot(user) && (!listed || i.administers(user)):
 		return ""
+	case i.iam.IsRoot(user):
+		return "its user " + user + " has the name of the administrator here, but may have fewer rights. " +
+			"If this is the administrator of MinIO, give both the same password during the import"
 	case listed:
 		return "its user " + user + " is missing or different here"
 	}

@@ -110,7 +110,7 @@ func (i *importer) run() error {
 // the name, so nobody would notice that these rights are not those of the imported policy.
 func (i *importer) findHiddenPolicies() {
 	for _, holder := range slices.Concat(i.state.All(iam.User), i.state.All(iam.Group), i.state.All(iam.Role)) {
-		for _, arn := range holder.Attached {
+		for _, arn := range slices.Concat(holder.Attached, []string{holder.Boundary}) {
 			p := i.state.Policy(arn)
 			if p != nil && !holder.OfRoot && i.state.PolicyNamed(p.Name).Document() != p.Document() {
 				i.unsupported(api.PolicyEntity, fmt.Sprintf("%s of the %s %s", p.Name, holder.Kind, holder.Name),
