@@ -177,6 +177,7 @@ func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) eva
 		Report:       report,
 		Compared:     compared,
 		Verified:     compared && proof == contentOf(report),
+		Partial:      s.running.isPartial(at),
 		RepairFailed: failures >= hopelessAfter,
 		Busy:         s.taken[at.replicaKey],
 	}

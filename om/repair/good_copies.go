@@ -155,7 +155,7 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 			complete = append(complete, contentOf(r.Report))
 		}
 		if r.Report != nil && (n.fresh[r.Node.ID] || r.Report.State == dnpb.ContainerState_CLOSED) {
-			if all[contentOf(r.Report)]++; n.compared[r.Node.ID] {
+			if all[contentOf(r.Report)]++; n.compared[r.Node.ID] && !r.Partial {
 				compared[contentOf(r.Report)]++
 			}
 		}

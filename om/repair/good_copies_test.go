@@ -67,6 +67,23 @@ func TestIncompleteReplicaDoesNotCount(t *testing.T) {
 	}
 }
 
+// All replicas lack a block. When one has regained the block, the other two still agree with each other.
+func TestCopiesOfAnIncompleteReplicaDoNotCount(t *testing.T) {
+	c := cleanReplicas(t)
+	first, second, third := c.member(1, 0), c.member(1, 1), c.member(1, 2)
+	for _, d := range []*disk{first, second, third} {
+		d.replicas[1].blocks &^= 2
+	}
+	c.repl.ReportIncomplete(1)
+	c.pass(time.Minute)
+	first.replicas[1].blocks = twelveBlocks
+	c.repl.missing.note(1, nil, nil) // as after a repair from the backup
+	if c.goodCopies() > 1 {
+		t.Errorf("a block has one copy, but the count is %v", c.copies())
+	}
+	c.until("three good copies", func() bool { return c.goodCopies() == 3 })
+}
+
 func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
 	c := cleanReplicas(t)
 	c.repl.ReportBadBlock(c.member(1, 0).node.Id, &commonpb.BlockID{Container: 1, Local: 1})

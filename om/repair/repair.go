@@ -112,6 +112,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		ended:     m.RunSoon,
 		tasks:     map[replicaKey]*task{},
 		failures:  map[replicaKey]failure{},
+		partial:   map[heldKey]bool{},
 		verified:  map[heldKey]contentID{},
 		fruitless: map[uint64]bool{},
 	}

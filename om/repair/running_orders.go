@@ -33,6 +33,7 @@ type running struct {
 	tasks     map[replicaKey]*task
 	failures  map[replicaKey]failure
 	verified  map[heldKey]contentID // replicas and shards that were compared with om's list
+	partial   map[heldKey]bool      // see isPartial
 	fruitless map[uint64]bool       // containers of which a rebuild or a conversion has found no block
 }
 
@@ -91,6 +92,13 @@ func (r *running) history(at heldKey) (failures int, proof contentID, compared b
 	defer r.mu.Unlock()
 	proof, compared = r.verified[at]
 	return r.failures[at.replicaKey].count, proof, compared
+}
+
+// isPartial reports whether the last order to complete a replica or shard has failed.
+func (r *running) isPartial(at heldKey) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.partial[at]
 }
 
 // has reports whether an order for the replica is running.
@@ -189,6 +197,9 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 		r.missing.note(p.container, t.locals, nil)
 	}
 	delete(r.failures, p)
+	if whole || t.adds() {
+		delete(r.partial, t.subject())
+	}
 	if t.adds() {
 		t.done = true // see Manager.arrivals
 		return
@@ -209,6 +220,9 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	defer r.ended()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if t.isHeavy() && t.locals == nil {
+		r.partial[t.subject()] = true
+	}
 	if lost && t.Encoding != nil {
 		delete(r.verified, t.subject())
 	}
@@ -282,6 +296,7 @@ func (r *running) forget(gone func(heldKey) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.verified, func(p heldKey, _ contentID) bool { return gone(p) })
+	maps.DeleteFunc(r.partial, func(p heldKey, _ bool) bool { return gone(p) })
 	maps.DeleteFunc(r.fruitless, func(id uint64, _ bool) bool {
 		return gone(heldKey{replicaKey: replicaKey{container: id}})
 	})

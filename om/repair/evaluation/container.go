@@ -24,6 +24,7 @@ type Replica struct {
 
 	Verified     bool // the replica was reconciled with om's list, and its content has not changed since
 	Compared     bool // the replica was reconciled with om's list, but its content may have changed since
+	Partial      bool // the last attempt to complete the replica has failed, so it may lack blocks
 	RepairFailed bool // several attempts have failed
 	Busy         bool // an order for it is running, or has to wait after a failure
 }
