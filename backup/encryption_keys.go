@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -30,24 +31,25 @@ type Keyring interface {
 // CompareKeys fails if a running gateway has a key of server-side encryption that the backup would not get. It returns
 // the number of running gateways.
 func (s Store) CompareKeys(ctx context.Context) (gateways int, _ error) {
+	return s.compareFirstKeys(ctx, math.MaxInt)
+}
+
+// compareFirstKeys is CompareKeys for the first n keys of each gateway.
+func (s Store) compareFirstKeys(ctx context.Context, n int) (gateways int, _ error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
 		return 0, err
 	}
-	return len(state.Gateways), s.compareKeysWith(state.Gateways)
-}
-
-func (s Store) compareKeysWith(gateways []*ompb.AnnounceGateway) error {
-	for _, gateway := range gateways {
-		for _, key := range gateway.EncryptionKeys {
+	for _, gateway := range state.Gateways {
+		for _, key := range gateway.EncryptionKeys[:min(n, len(gateway.EncryptionKeys))] {
 			if id, _, _ := strings.Cut(key, ":"); !slices.Contains(s.Keyring.Fingerprints(), key) {
-				return ozerr.New(ozerr.InvalidArgument, "the backup does not get the key %q, which the store uses "+
-					"for server-side encryption: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file the same values "+
-					"everywhere as at the gateway %s", id, gateway.Name)
+				return len(state.Gateways), ozerr.New(ozerr.InvalidArgument, "the backup does not get the key %q, "+
+					"which the store uses for server-side encryption: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file "+
+					"the same values everywhere as at the gateway %s", id, gateway.Title())
 			}
 		}
 	}
-	return nil
+	return len(state.Gateways), nil
 }
 
 // LacksKey reports whether none of the keyrings unwraps a data key. Keys in Vault do not belong in a backup, so they
@@ -102,7 +104,7 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 		return err
 	}
 	s.keys = keySearch{passed: index, chain: current}
-	_, err = s.store.CompareKeys(ctx)
+	_, err = s.store.compareFirstKeys(ctx, 1) // that key encrypts; the others differ while a key is being changed
 	return err
 }
 

@@ -82,7 +82,7 @@ func TestBackupRunIsNoClone(t *testing.T) {
 func TestBackupWithoutTheKeyOfAnotherGatewayIsIncomplete(t *testing.T) {
 	f := newFixture(t)
 	f.store.Keyring = keyring{"k1:1"}
-	f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"k1:1"}}}
+	f.gateways = []*ompb.AnnounceGateway{{EncryptionKeys: []string{"k1:1", "k2:2"}}} // k2 is not used yet
 	must(t, f.step(1))
 	f.gateways = append(f.gateways, &ompb.AnnounceGateway{EncryptionKeys: []string{"k2:2", "k1:1"}})
 	if err := f.step(2); err == nil || !strings.Contains(err.Error(), `"k2"`) {

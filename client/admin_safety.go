@@ -80,7 +80,9 @@ func (c *Client) checkStopWithKeys(ctx context.Context, names []string,
 	}
 	for _, failure := range failures {
 		decrypts := func(gateway string) bool { return !slices.Contains(failure.Gateways, gateway) }
-		if slices.ContainsFunc(a.StoppingGateways, decrypts) && !slices.ContainsFunc(a.RemainingGateways, decrypts) {
+		// Vault may fail only for the moment, so a failure does not show that a gateway is dispensable.
+		needed := failure.Key.InVault() || slices.ContainsFunc(a.StoppingGateways, decrypts)
+		if needed && !slices.ContainsFunc(a.RemainingGateways, decrypts) {
 			a.Reasons = append(a.Reasons, fmt.Sprintf("Some objects could not be read, because %s.", failure.Text()))
 		}
 	}

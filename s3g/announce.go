@@ -10,48 +10,63 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// announce tells om regularly that this gateway takes requests, for "ozone admin ok-to-stop", until ctx ends.
-func (s *Server) announce(ctx context.Context) {
-	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read(),
-		Keys: s.cfg.ClusterKeys.Fingerprints(), HasVault: s.cfg.KMS != nil}
+// Announcer tells om that a gateway takes requests, for "ozone admin ok-to-stop", and answers om's trials of encryption
+// keys. A Server has one. A program that uses Handler must run its own.
+type Announcer struct {
+	Store storage.Cluster
+	Keys  encryption.MasterKeys
+	Self  client.Announcement // Run adds what concerns the keys
+}
+
+func (s *Server) announcer() Announcer {
+	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read()}
+	return Announcer{s.store, s.cfg.MasterKeys, self}
+}
+
+// Run announces the gateway regularly until ctx ends.
+func (a Announcer) Run(ctx context.Context) {
+	a.Self.Keys, a.Self.HasVault = a.Keys.ClusterKeys.Fingerprints(), a.Keys.KMS != nil
 	var answering errgroup.Group // runs beside the announcements, which a slow Vault must not delay
 	answering.SetLimit(1)
-	send := func() {
-		if trial := s.sendAnnouncement(ctx, self); trial.ID != "" {
-			answering.TryGo(func() error { s.answerKeyTrial(ctx, self, trial); return nil })
+	announce := func() {
+		if trial := a.send(ctx, a.Self); trial.ID != "" {
+			answering.TryGo(func() error { a.answer(ctx, trial); return nil })
 		}
 	}
-	send()
+	announce()
 	for range ticks.Every(ctx, probeEvery) {
-		send()
+		announce()
 	}
 	_ = answering.Wait() // never fails
 }
 
-// sendAnnouncement ignores errors: om does not count on a gateway that it does not hear, and it repeats a trial until
+// send ignores errors: om does not count on a gateway that it does not hear, and it repeats a trial until
 // it has the answer.
-func (s *Server) sendAnnouncement(ctx context.Context, a client.Announcement) client.KeyTrial {
+func (a Announcer) send(ctx context.Context, announcement client.Announcement) client.KeyTrial {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	trial, _ := s.store.AnnounceGateway(ctx, a)
+	trial, _ := a.Store.AnnounceGateway(ctx, announcement)
 	return trial
 }
 
-// answerKeyTrial tells om which data keys of a trial this gateway can unwrap.
-func (s *Server) answerKeyTrial(ctx context.Context, answer client.Announcement, trial client.KeyTrial) {
+// answer tells om which data keys of a trial this gateway can unwrap.
+func (a Announcer) answer(ctx context.Context, trial client.KeyTrial) {
+	answer := a.Self
 	answer.TrialID, answer.TrialErrors = trial.ID, make([]string, len(trial.Keys))
 	var trying sync.WaitGroup
 	for i, key := range trial.Keys {
 		trying.Go(func() {
-			if err := s.cfg.MasterKeys.Try(ctx, key); err != nil {
+			if err := a.Keys.Try(ctx, key); err != nil {
 				answer.TrialErrors[i] = strings.TrimPrefix(err.Error(), "sse: ")
 			}
 		})
 	}
 	trying.Wait()
 	if ctx.Err() == nil {
-		s.sendAnnouncement(ctx, answer)
+		a.send(ctx, answer)
 	}
 }

@@ -51,7 +51,8 @@ func TestLastGatewayThatDecryptsAnObjectMustNotStop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	vault, err := sse.NewVault(ssetest.Vault(t, false, "old"))
+	cfg := ssetest.Vault(t, false, "old")
+	vault, err := sse.NewVault(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,6 +69,12 @@ func TestLastGatewayThatDecryptsAnObjectMustNotStop(t *testing.T) {
 			awaitStopAnswer(t, store, url, `cannot use the encryption key "old"`)
 			gatewayWithKeys(t, store, keys)
 			awaitStopAnswer(t, store, url, "")
+			if keys.KMS != nil { // while Vault fails everywhere, the answer is unknown
+				if err := os.Remove(cfg.TokenFile); err != nil {
+					t.Fatal(err)
+				}
+				awaitStopAnswer(t, store, url, `cannot use the encryption key "old"`)
+			}
 		})
 	}
 }
@@ -88,7 +95,7 @@ func awaitStopAnswer(t *testing.T, store *ozonetest.Cluster, url, reason string)
 	}
 }
 
-func TestStatusReportsVaultWhileReadsFail(t *testing.T) {
+func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	store, cfg := ozonetest.Start(t), ssetest.Vault(t, false, "remote")
@@ -105,6 +112,12 @@ func TestStatusReportsVaultWhileReadsFail(t *testing.T) {
 	putWithKMS(t, url, "remote")
 	setToken("expired")
 	ask(t, "GET", url, "")
+	awaitProblem(t, store, "encryption-keys-missing", true)
+	setToken(ssetest.Token)
+	awaitProblem(t, store, "encryption-keys-missing", false)
+
+	setToken("not\na header") // so no request reaches Vault
+	ask(t, "PUT", url, "secret", sseName, "aws:kms", sseName+"-aws-kms-key-id", "remote")
 	awaitProblem(t, store, "encryption-keys-missing", true)
 	setToken(ssetest.Token)
 	awaitProblem(t, store, "encryption-keys-missing", false)

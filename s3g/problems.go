@@ -108,7 +108,7 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 		}
 		all = append(all, p)
 	}
-	if s.cfg.FileLacksKeys() {
+	if s.gateway.encryption.FileLacksKeys() {
 		all = append(all, client.Problem{
 			Kind:    "encryption-key-file-changed",
 			Title:   "A key file is unreadable, or lacks an encryption key that is in use",

@@ -19,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -198,14 +199,15 @@ func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.V
 	if err != nil {
 		return err
 	}
-	noted := false
 	for _, chain := range v.Chains() {
 		last, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
 		if err != nil {
 			return err
 		}
-		noted = noted || noteFurtherKeys(s, last, settings)
-		err = restore.TryKeys(ctx, at, last, keyrings(last, settings))
+		err = restore.TryKeys(ctx, at, last, keyrings(last, conf.Default()))
+		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, settings) {
+			err = restore.TryKeys(ctx, at, last, keyrings(last, settings))
+		}
 		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
 			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+
 				"encryption keys that its objects need: %s. Name all keys with OZONE_SSE_KEYS or "+

@@ -249,6 +249,9 @@ func (c *cluster) startGateway(name string, p *process) {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return p.network.Dial(ctx, address)
 	}, ResponseHeaderTimeout: 2 * time.Minute}
+	announcer := s3g.Announcer{Store: store, Keys: cfg.MasterKeys,
+		Self: client.Announcement{Name: name + ":9878", BootID: name}}
+	serving.Go(func() { announcer.Run(ctx) })
 	if c.replicates {
 		sender := &replication.Service{Store: store, Encryption: encryption.New(cfg.MasterKeys, store, nil), Transport: transport}
 		serving.Go(func() { sender.Run(ctx) })

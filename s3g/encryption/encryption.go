@@ -8,6 +8,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
@@ -54,7 +56,9 @@ type Service struct {
 	store  storage.Store
 	access *access.Control
 	Plain  plainBuckets
-	failed failedKeys
+
+	failed        failedKeys
+	fileLacksKeys atomic.Bool
 }
 
 // New returns the encryption of the objects in store.
@@ -111,6 +115,9 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 		}
 		if k.cfg.KMS != nil {
 			e.WrappedKey, e.KeyID, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
+			if vaultIsUnavailable(err) && ctx.Err() == nil {
+				k.failed.add(client.DataKey{KeyID: e.KeyID[strings.LastIndexByte(e.KeyID, '/')+1:], InVault: true})
+			}
 		} else {
 			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(w.KeyID, w.context, key)
 			e.KeyChecksum = k.cfg.ClusterKeys.Checksum(e.KeyID)

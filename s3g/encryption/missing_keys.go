@@ -2,6 +2,7 @@ package encryption
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -14,10 +15,11 @@ import (
 
 const (
 	maxFailedKeys = 10
-	retryEvery    = 10 * time.Second
+	lookEvery     = 2 * time.Second
 )
 
-// failedKeys has data keys that requests could not unwrap, one for each id of an encryption key.
+// failedKeys has data keys that requests could not unwrap, one for each id of an encryption key. If Vault was
+// unavailable for a new object, nothing is Wrapped in the entry.
 type failedKeys struct {
 	mu   sync.Mutex
 	byID map[string]client.DataKey
@@ -52,20 +54,43 @@ func (k *Service) MissingKeys() []string { return slices.Sorted(maps.Keys(k.fail
 // RetryMissingKeys tries the MissingKeys regularly until ctx ends, and forgets those that work again, for example
 // after Vault was unsealed.
 func (k *Service) RetryMissingKeys(ctx context.Context) {
-	for range ticks.Every(ctx, retryEvery) {
+	for range ticks.Every(ctx, lookEvery) {
 		for id, key := range k.failed.all() {
-			if k.cfg.Try(ctx, key) == nil {
+			if k.worksAgain(ctx, key) {
 				k.failed.remove(id)
 			}
 		}
 	}
 }
 
-// FileLacksKeys reports whether a restart would lose a key, because ClusterKeysFile is unreadable or has changed.
-func (m MasterKeys) FileLacksKeys() bool {
-	if m.ClusterKeysFile == "" {
-		return false
+func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
+	if key.InVault && key.Wrapped == nil {
+		_, _, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
+		return !vaultIsUnavailable(err)
 	}
-	stored, err := sse.ReadKeyring(m.ClusterKeysFile)
-	return err != nil || !stored.Includes(m.ClusterKeys)
+	return k.cfg.Try(ctx, key) == nil
+}
+
+// vaultIsUnavailable reports whether a call of Vault has failed for a reason that no client can cause.
+func vaultIsUnavailable(err error) bool {
+	return err != nil && !errors.Is(err, sse.ErrKMSKey) && !errors.Is(err, sse.ErrKMSDenied)
+}
+
+// FileLacksKeys reports whether a restart would lose a key, because ClusterKeysFile is unreadable or has changed.
+func (k *Service) FileLacksKeys() bool { return k.fileLacksKeys.Load() }
+
+// WatchKeyFile keeps FileLacksKeys current until ctx ends. It then abandons a read that hangs.
+func (k *Service) WatchKeyFile(ctx context.Context) {
+	for k.cfg.ClusterKeysFile != "" && ticks.Sleep(ctx, lookEvery) {
+		lacks := make(chan bool, 1)
+		go func() {
+			stored, err := sse.ReadKeyring(k.cfg.ClusterKeysFile)
+			lacks <- err != nil || !stored.Includes(k.cfg.ClusterKeys)
+		}()
+		select {
+		case result := <-lacks:
+			k.fileLacksKeys.Store(result)
+		case <-ctx.Done():
+		}
+	}
 }

@@ -101,7 +101,7 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 // saveKeyInUse saves a key that may exist only in memory, and returns what the operator must be told.
 func (s *Set) saveKeyInUse(ctx context.Context, d *Disk, name string) error {
 	saved := keyfile.InUseName(name, s.keys[name])
-	advice := filepath.Base(saved)
+	advice := filepath.Base(saved) + ", and delete that copy when it is no longer needed"
 	if s.Do(ctx, d, func() error { return replaceFile(d.root, saved, s.keys[name]) }) != nil {
 		advice = "your copy of the key"
 	}
