@@ -121,6 +121,7 @@ func TestWithoutUndoWindow(t *testing.T) {
 	w.ok("root", "PUT /bucket/kept", "kept")
 	w.snapshot("s")
 	w.ok("root", "PUT /bucket/lost", "lost")
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // the history is exact to the second
 	before := time.Now().UTC().Format(time.RFC3339Nano)
 	w.ok("root", "DELETE /bucket/kept", "")
 	w.ok("root", "DELETE /bucket/lost", "")
