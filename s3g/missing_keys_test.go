@@ -143,7 +143,8 @@ func awaitProblem(t *testing.T, store *ozonetest.Cluster, kind string, want bool
 	defer cancel()
 	ofKind := func(p client.Problem) bool { return p.Kind == kind }
 	for range ticks.Every(ctx, 200*time.Millisecond) {
-		if status, err := store.Client().Status(ctx); err == nil && slices.ContainsFunc(status.Problems, ofKind) == want {
+		status, err := store.Client().Status(ctx)
+		if err == nil && slices.ContainsFunc(status.Problems, ofKind) == want {
 			return
 		}
 	}

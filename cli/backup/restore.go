@@ -238,7 +238,7 @@ func keyrings(point *backup.Loaded, settings *conf.Config) (rings []backup.Keyri
 	return rings
 }
 
-// noteFurtherKeys says so if the settings have keys that a restore point lacks, because a success may depend on them.
+// noteFurtherKeys prints a note if the settings have keys that a restore point lacks, because objects may need them.
 func noteFurtherKeys(s *cli.Session, point *backup.Loaded, settings *conf.Config) (noted bool) {
 	text, _ := backup.EncryptionKeys(settings) // as in keyrings
 	configured, err := sse.ParseKeyring(text)

@@ -26,7 +26,7 @@ const (
 // ErrNoGateway is the error of Try if no gateway runs.
 var ErrNoGateway = errors.New("no gateway runs, so it is unknown whether the encrypted objects can be read")
 
-// Try has every running gateway unwrap the samples, and returns one failure for each encryption key that some gateway
+// Try has every running gateway unwrap the samples, and returns the failures of the encryption keys that some gateway
 // cannot use. poll calls Trials.Poll on the leader. After an election, the new leader begins the current trial again.
 func Try(ctx context.Context, samples ompb.KeySamples,
 	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (failures []*ompb.KeyFailure, _ error) {
@@ -44,8 +44,10 @@ func Try(ctx context.Context, samples ompb.KeySamples,
 		}
 		failures = append(failures, result.Failures...)
 	}
-	sameKey := func(a, b *ompb.KeyFailure) bool { return a.Key.WrappedBy() == b.Key.WrappedBy() }
-	return slices.CompactFunc(failures, sameKey), nil
+	same := func(a, b *ompb.KeyFailure) bool {
+		return a.Key.WrappedBy() == b.Key.WrappedBy() && slices.Equal(a.Gateways, b.Gateways)
+	}
+	return slices.CompactFunc(failures, same), nil
 }
 
 // Trials holds a leader's questions to the gateways. om cannot call a gateway, so the questions and answers travel with

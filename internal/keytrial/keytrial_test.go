@@ -71,3 +71,20 @@ func TestTrialWithoutAnAnswerDoesNotPass(t *testing.T) {
 		}
 	})
 }
+
+// Two gateways use different Vaults, whose keys have the same name. Each gateway can read only its own objects.
+func TestTrialNamesEveryGatewayThatFails(t *testing.T) {
+	samples, trials := ompb.KeySamples{}, new(Trials)
+	older := &ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:x"), WrittenNs: 1}
+	newer := &ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:y"), WrittenNs: 2}
+	samples.Add(older)
+	samples.Add(newer)
+	failures, err := Try(t.Context(), samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+		answer(trials, "a", older)
+		answer(trials, "b", newer)
+		return trials.Poll(question, []*ompb.AnnounceGateway{{Name: "a"}, {Name: "b"}}), nil
+	})
+	if err != nil || len(failures) != 2 {
+		t.Errorf("%v, %v", failures, err)
+	}
+}

@@ -48,7 +48,7 @@ func (f *failedKeys) all() map[string]client.DataKey {
 	return maps.Clone(f.byID)
 }
 
-// MissingKeys returns the ids of up to ten encryption keys for whose lack requests have failed.
+// MissingKeys returns the ids of up to ten encryption keys that requests have needed and could not use.
 func (k *Service) MissingKeys() []string { return slices.Sorted(maps.Keys(k.failed.all())) }
 
 // RetryMissingKeys tries the MissingKeys regularly until ctx ends, and forgets those that work again, for example

@@ -76,6 +76,9 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key D
 	response, err := v.call(ctx, "encrypt", keyID, vaultRequest{
 		Plaintext: base64.StdEncoding.EncodeToString(key[:]), AssociatedData: encryptionContext,
 	})
+	if err == nil && !strings.HasPrefix(response.Ciphertext, "vault:") { // reads recognise Vault's keys by this prefix
+		err = errors.New("sse: Vault's answer is not a ciphertext")
+	}
 	return []byte(response.Ciphertext), keyID, err
 }
 

@@ -2,6 +2,8 @@ package sse_test
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -71,5 +73,21 @@ func TestVaultFails(t *testing.T) {
 		if _, err := sse.NewVault(bad); err == nil {
 			t.Errorf("taken: %+v", bad)
 		}
+	}
+}
+
+func TestAnswerWithoutACiphertextIsAnError(t *testing.T) {
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte("{}"))
+	}))
+	defer other.Close()
+	cfg := ssetest.Vault(t, false)
+	cfg.Address = other.URL
+	vault, err := sse.NewVault(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := vault.Wrap(t.Context(), "k", "", sse.NewDataKey()); err == nil {
+		t.Error("an object would be stored without its data key")
 	}
 }

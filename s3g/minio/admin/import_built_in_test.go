@@ -16,11 +16,13 @@ func onPublicBucket(effect string) []byte {
 func TestImportKeysOfLimitedUserWithNameOfRoot(t *testing.T) {
 	s := newStore(t, "root")
 	for name, limit := range map[string]func(*api.IAM){
-		"narrowed":       func(e *api.IAM) { e.Policies["consoleAdmin"] = onPublicBucket("Allow") },
-		"denied":         func(e *api.IAM) { e.UserPolicies["root"] = api.Attached{Policies: "consoleAdmin,deny"} },
-		"disabled":       func(e *api.IAM) { e.Users["root"] = api.User{SecretKey: "password", Status: api.Disabled} },
-		"denied-group":   func(e *api.IAM) { e.GroupPolicies["g"] = api.Attached{Policies: "deny"} },
-		"disabled-group": func(e *api.IAM) { e.Groups["g"] = api.Group{Members: []string{"root"}, Status: api.Disabled} },
+		"narrowed":     func(e *api.IAM) { e.Policies["consoleAdmin"] = onPublicBucket("Allow") },
+		"denied":       func(e *api.IAM) { e.UserPolicies["root"] = api.Attached{Policies: "consoleAdmin,deny"} },
+		"disabled":     func(e *api.IAM) { e.Users["root"] = api.User{SecretKey: "password", Status: api.Disabled} },
+		"denied-group": func(e *api.IAM) { e.GroupPolicies["g"] = api.Attached{Policies: "deny"} },
+		"disabled-group": func(e *api.IAM) {
+			e.Groups["g"] = api.Group{Members: []string{"root"}, Status: api.Disabled}
+		},
 	} {
 		e, key := api.NewIAM(), api.Key{Parent: "root", SecretKey: "password", Status: api.On}
 		e.Policies["consoleAdmin"], e.Policies["deny"] = []byte(policyWith(api.ConsoleAdmin)), onPublicBucket("Deny")
