@@ -620,6 +620,31 @@ func TestCheckFindsObjectsOfAnotherKeyWithTheSameID(t *testing.T) {
 	}
 }
 
+func TestBucketIsRestoredWithTheRightOfTwoKeysWithTheSameID(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	key := func(letter string) string { return "ozone.s3g.sse.keys=k1:" + strings.Repeat(letter, 43) + "=" }
+	right, wrong := key("A"), key("E")
+	store := startLocal(t, dir+"/old", "-D", right)
+	s3, err := minio.New(strings.TrimPrefix(store.endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	check(t, err)
+	check(t, s3.MakeBucket(t.Context(), "docs", minio.MakeBucketOptions{}))
+	_, err = s3.PutObject(t.Context(), "docs", "key", strings.NewReader("x"), 1,
+		minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
+	check(t, err)
+	newOperator(t, "--om", store.om, "-D", backupPassword).run("backup run --new " + dir + "/right -D " + right)
+	check(t, store.interrupt())
+	store = startLocal(t, dir+"/old", "-D", wrong)
+	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
+	admin.refuses("backup run --new "+dir+"/wrong -D "+wrong, "k1")
+
+	for repository, configured := range map[string]string{"/right": wrong, "/wrong": right} {
+		target := startLocal(t, t.TempDir())
+		admin.run("backup restore "+dir+repository+" --bucket docs -e "+target.endpoint+" -D "+configured, "1 were copied")
+	}
+}
+
 func vaultSettings(vault sse.VaultConfig) []string {
 	return []string{"-D", "mini.s3g.kms.vault.address=" + vault.Address,
 		"-D", "mini.s3g.kms.vault.token.file=" + vault.TokenFile, "-D", "mini.s3g.kms.vault.mount=" + vault.Mount,

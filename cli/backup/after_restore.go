@@ -152,7 +152,8 @@ func reportEnd(ctx context.Context, s *cli.Session, c *client.Client) error {
 		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
 			`"ozone admin container report" lists them. If a disk has failed, the store fetches them again: keep `+
 			`the backup, and repeat this command. Otherwise the backup lacks them, and "ozone backup verify" lists `+
-			"the damaged files. Put good copies back: the store reads them within an hour, or after a restart")
+			"the damaged files. Put good copies back: the store reads them within an hour, or within a minute "+
+			"of a restart")
 	}
 	if err := c.TestDisks(ctx); err != nil {
 		return err
