@@ -44,10 +44,7 @@ func Try(ctx context.Context, samples ompb.KeySamples,
 		}
 		failures = append(failures, result.Failures...)
 	}
-	same := func(a, b *ompb.KeyFailure) bool {
-		return a.Key.WrappedBy() == b.Key.WrappedBy() && slices.Equal(a.Gateways, b.Gateways)
-	}
-	return slices.CompactFunc(failures, same), nil
+	return failures, nil
 }
 
 // Trials holds a leader's questions to the gateways. om cannot call a gateway, so the questions and answers travel with

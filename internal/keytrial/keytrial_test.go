@@ -22,18 +22,15 @@ func answer(trials *Trials, gateway string, unreadable *ompb.DataKey) {
 
 func TestTrialFindsTheOneKeyThatOneGatewayLacks(t *testing.T) {
 	for name, unreadable := range map[string]*ompb.DataKey{
-		"a namesake of a key":     {KeyId: "k", KeyChecksum: "other", WrittenNs: 50},
-		"a version in Vault":      {KeyId: "k", Wrapped: []byte("vault:v2:x"), WrittenNs: 50},
-		"an earlier key in Vault": {KeyId: "k", Wrapped: []byte("vault:v1:x"), WrittenNs: -1},
-		"a later key in Vault":    {KeyId: "k", Wrapped: []byte("vault:v1:x"), WrittenNs: 1000},
+		"a namesake of a key": {KeyId: "k", KeyChecksum: "other"},
+		"a key in Vault":      {KeyId: "k", KeyChecksum: "remote", Wrapped: []byte("vault:v2:x")},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			samples := ompb.KeySamples{}
 			samples.Add(unreadable)
-			for i := range int64(2 * keysPerTrial) {
+			for i := range 2 * keysPerTrial {
 				samples.Add(&ompb.DataKey{KeyId: fmt.Sprint(i)})
-				samples.Add(&ompb.DataKey{KeyId: "k", KeyChecksum: "sum", WrittenNs: i})
-				samples.Add(&ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:y"), WrittenNs: i})
+				samples.Add(&ompb.DataKey{KeyId: "k", KeyChecksum: "sum"})
 			}
 			trials, polls := new(Trials), 0
 			failures, err := Try(t.Context(), samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
@@ -75,8 +72,8 @@ func TestTrialWithoutAnAnswerDoesNotPass(t *testing.T) {
 // Two gateways use different Vaults, whose keys have the same name. Each gateway can read only its own objects.
 func TestTrialNamesEveryGatewayThatFails(t *testing.T) {
 	samples, trials := ompb.KeySamples{}, new(Trials)
-	older := &ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:x"), WrittenNs: 1}
-	newer := &ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:y"), WrittenNs: 2}
+	older := &ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:x"), KeyChecksum: "1"}
+	newer := &ompb.DataKey{KeyId: "k", Wrapped: []byte("vault:v1:y"), KeyChecksum: "2"}
 	samples.Add(older)
 	samples.Add(newer)
 	failures, err := Try(t.Context(), samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {

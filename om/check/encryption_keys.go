@@ -30,11 +30,7 @@ func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
 		m.add(ompb.Finding_WARNING, KindUnchecked, "%v", err)
 	}
 	for _, failure := range failures {
-		text := failure.Text()
-		if failure.Key.KeyChecksum == "" { // two keys with this name look alike
-			text += "; some of these objects may still be readable"
-		}
-		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", text)
+		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
 		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
 			finding.MoreObjects = finding.MoreObjects || i == namesPerKey
 			m.name(finding, name)

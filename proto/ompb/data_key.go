@@ -16,14 +16,12 @@ const (
 )
 
 // DataKey returns the wrapped data key. The result is nil without encryption, and if the client has the key.
-func (v *KeyInfo) DataKey() *DataKey {
-	return v.Encryption.dataKey(max(v.WrittenNs, v.ModifiedNs)) // a copy onto itself changes only the second time
-}
+func (v *KeyInfo) DataKey() *DataKey { return v.Encryption.dataKey() }
 
 // DataKey works like KeyInfo.DataKey.
-func (u *UploadInfo) DataKey() *DataKey { return u.Encryption.dataKey(u.InitiatedNs) }
+func (u *UploadInfo) DataKey() *DataKey { return u.Encryption.dataKey() }
 
-func (e *Encryption) dataKey(writtenNs int64) *DataKey {
+func (e *Encryption) dataKey() *DataKey {
 	var id string
 	switch {
 	case bytes.HasPrefix(e.GetWrappedKey(), []byte(vaultPrefix)):
@@ -33,45 +31,27 @@ func (e *Encryption) dataKey(writtenNs int64) *DataKey {
 	default:
 		return nil
 	}
-	return &DataKey{Kind: e.Kind, KeyId: id, Context: e.Context, Wrapped: e.WrappedKey, KeyChecksum: e.KeyChecksum,
-		WrittenNs: writtenNs}
+	return &DataKey{Kind: e.Kind, KeyId: id, Context: e.Context, Wrapped: e.WrappedKey, KeyChecksum: e.KeyChecksum}
 }
 
 // InVault reports whether Vault has the encryption key that unwraps the data key.
 func (k *DataKey) InVault() bool { return bytes.HasPrefix(k.GetWrapped(), []byte(vaultPrefix)) }
 
 // WrappedBy returns a text that is equal for data keys which need the same encryption key.
-func (k *DataKey) WrappedBy() string {
-	if k.InVault() {
-		version, _, _ := bytes.Cut(k.Wrapped[len(vaultPrefix):], []byte(":"))
-		return k.KeyId + ":" + vaultPrefix + string(version)
-	}
-	return k.KeyId + ":" + k.KeyChecksum
-}
+func (k *DataKey) WrappedBy() string { return k.KeyId + ":" + k.KeyChecksum }
 
-// KeySamples has the oldest and the newest data key for each value of WrappedBy. One sample is not enough, because
-// nothing in a data key shows that a key in Vault was replaced by another with the same name.
-type KeySamples map[string]struct{ oldest, newest *DataKey }
+// KeySamples has one data key for each value of WrappedBy.
+type KeySamples map[string]*DataKey
 
-// Add keeps a data key if it is a better sample.
-func (s KeySamples) Add(key *DataKey) {
-	by := key.WrappedBy()
-	pair := s[by]
-	if pair.oldest == nil || key.WrittenNs < pair.oldest.WrittenNs {
-		pair.oldest = key
-	}
-	if pair.newest == nil || key.WrittenNs >= pair.newest.WrittenNs {
-		pair.newest = key
-	}
-	s[by] = pair
-}
+// Add makes a data key the sample of its encryption key.
+func (s KeySamples) Add(key *DataKey) { s[key.WrappedBy()] = key }
 
 // List returns the samples in the order of WrappedBy.
 func (s KeySamples) List() (keys []*DataKey) {
 	for _, by := range slices.Sorted(maps.Keys(s)) {
-		keys = append(keys, s[by].oldest, s[by].newest)
+		keys = append(keys, s[by])
 	}
-	return slices.Compact(keys)
+	return keys
 }
 
 // Text describes the failure for people, as a clause.

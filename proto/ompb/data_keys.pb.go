@@ -31,7 +31,6 @@ type DataKey struct {
 	Context       string                 `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
 	Wrapped       []byte                 `protobuf:"bytes,4,opt,name=wrapped,proto3" json:"wrapped,omitempty"`
 	KeyChecksum   string                 `protobuf:"bytes,5,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"` // as in Encryption
-	WrittenNs     int64                  `protobuf:"varint,6,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`      // of the object or upload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,13 +98,6 @@ func (x *DataKey) GetKeyChecksum() string {
 		return x.KeyChecksum
 	}
 	return ""
-}
-
-func (x *DataKey) GetWrittenNs() int64 {
-	if x != nil {
-		return x.WrittenNs
-	}
-	return 0
 }
 
 // DataKeyPosition is where a list of data keys continues.
@@ -451,15 +443,13 @@ var File_ompb_data_keys_proto protoreflect.FileDescriptor
 
 const file_ompb_data_keys_proto_rawDesc = "" +
 	"\n" +
-	"\x14ompb/data_keys.proto\x12\bozone.om\"\xaa\x01\n" +
+	"\x14ompb/data_keys.proto\x12\bozone.om\"\x8b\x01\n" +
 	"\aDataKey\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x18\n" +
 	"\acontext\x18\x03 \x01(\tR\acontext\x12\x18\n" +
 	"\awrapped\x18\x04 \x01(\fR\awrapped\x12!\n" +
-	"\fkey_checksum\x18\x05 \x01(\tR\vkeyChecksum\x12\x1d\n" +
-	"\n" +
-	"written_ns\x18\x06 \x01(\x03R\twrittenNs\"^\n" +
+	"\fkey_checksum\x18\x05 \x01(\tR\vkeyChecksum\"^\n" +
 	"\x0fDataKeyPosition\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\rR\x05table\x12\x10\n" +
 	"\x03row\x18\x02 \x01(\fR\x03row\x12#\n" +

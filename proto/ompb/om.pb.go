@@ -6432,7 +6432,7 @@ type Encryption struct {
 	Salt           []byte                 `protobuf:"bytes,8,opt,name=salt,proto3" json:"salt,omitempty"`       // of an object without parts
 	Context        string                 `protobuf:"bytes,9,opt,name=context,proto3" json:"context,omitempty"` // x-amz-server-side-encryption-context, as given
 	BucketKey      bool                   `protobuf:"varint,10,opt,name=bucket_key,json=bucketKey,proto3" json:"bucket_key,omitempty"`
-	KeyChecksum    string                 `protobuf:"bytes,11,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"` // tells apart two keys of the gateways that were given the same id
+	KeyChecksum    string                 `protobuf:"bytes,11,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"` // tells apart two encryption keys with the same id, and the versions of a key in Vault
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }

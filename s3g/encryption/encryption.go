@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -114,9 +113,11 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 			Kind: sse.KindKMS, Algorithm: request.AlgorithmKMS, Context: w.context, BucketKey: w.bucketKey,
 		}
 		if k.cfg.KMS != nil {
-			e.WrappedKey, e.KeyID, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
+			var wrapped sse.VaultWrapped
+			wrapped, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
+			e.WrappedKey, e.KeyID, e.KeyChecksum = wrapped.Ciphertext, wrapped.KeyID, wrapped.KeyChecksum
 			if vaultIsUnavailable(err) && ctx.Err() == nil {
-				k.failed.add(client.DataKey{KeyID: e.KeyID[strings.LastIndexByte(e.KeyID, '/')+1:], InVault: true})
+				k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(e.KeyID), InVault: true})
 			}
 		} else {
 			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(w.KeyID, w.context, key)

@@ -65,7 +65,7 @@ func (k *Service) RetryMissingKeys(ctx context.Context) {
 
 func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
 	if key.InVault && key.Wrapped == nil {
-		_, _, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
+		_, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
 		return !vaultIsUnavailable(err)
 	}
 	return k.cfg.Try(ctx, key) == nil

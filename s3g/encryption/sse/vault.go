@@ -15,6 +15,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
@@ -38,12 +39,14 @@ var (
 )
 
 // Vault wraps the data keys of SSE-KMS with the transit engine of Vault. It is safe for concurrent use. The
-// token needs `update` on encrypt/* and decrypt/* of the mount. With `create`, requests can create the keys
-// that they name.
+// token needs `update` on encrypt/*, decrypt/* and hmac/* of the mount. With `create`, requests can create the
+// keys that they name.
 type Vault struct {
 	cfg  VaultConfig
 	base *url.URL
 	http *http.Client
+
+	checksums sync.Map // the last checksum that was seen, by the name of the key
 }
 
 // vaultTimeout limits a call, because a PUT waits for it.
@@ -68,19 +71,64 @@ func NewVault(cfg VaultConfig) (*Vault, error) {
 // keyName matches names that are valid for keys in Vault and in the path of a URL.
 var keyName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$`)
 
+// VaultWrapped is a data key that Vault has encrypted.
+type VaultWrapped struct {
+	Ciphertext []byte
+	// KeyID names Vault's key for clients and for Unwrap. Wrap sets the id even if the call fails.
+	KeyID string
+	// KeyChecksum differs between the versions of a key, and between keys that have had the same name.
+	KeyChecksum string
+}
+
+// wrapAttempts allows for the first use of a key, and for one rotation during that use.
+const wrapAttempts = 3
+
 // Wrap encrypts key with the key keyID, "" for the default one. keyID may also be an ARN or an alias in AWS's
 // form: only the part after the last slash is used. encryptionContext, "" for none, is authenticated with the
-// wrapped key: Unwrap needs the same one. The result also contains the id of the key for clients and for Unwrap.
-func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) ([]byte, string, error) {
-	keyID = cmp.Or(keyID, v.cfg.Key)
+// wrapped key: Unwrap needs the same one.
+//
+// Invariant: Vault's key had the returned checksum both before and after the encryption.
+func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) (w VaultWrapped, err error) {
+	w.KeyID = cmp.Or(keyID, v.cfg.Key)
+	before, _ := v.checksums.Load(VaultKeyName(w.KeyID))
+	for range wrapAttempts {
+		if w.Ciphertext, err = v.encrypt(ctx, w.KeyID, encryptionContext, key); err != nil {
+			return w, err
+		}
+		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil || w.KeyChecksum == before {
+			return w, err
+		}
+		before = w.KeyChecksum
+		v.checksums.Store(VaultKeyName(w.KeyID), before)
+	}
+	return w, fmt.Errorf("sse: the key %q keeps changing in Vault", w.KeyID)
+}
+
+// resultPrefix begins Vault's ciphertexts and HMACs. Reads recognise Vault's keys by this prefix.
+const resultPrefix = "vault:"
+
+func (v *Vault) encrypt(ctx context.Context, keyID, encryptionContext string, key DataKey) ([]byte, error) {
 	response, err := v.call(ctx, "encrypt", keyID, vaultRequest{
 		Plaintext: base64.StdEncoding.EncodeToString(key[:]), AssociatedData: encryptionContext,
 	})
-	if err == nil && !strings.HasPrefix(response.Ciphertext, "vault:") { // reads recognise Vault's keys by this prefix
+	if err == nil && !strings.HasPrefix(response.Ciphertext, resultPrefix) {
 		err = errors.New("sse: Vault's answer is not a ciphertext")
 	}
-	return []byte(response.Ciphertext), keyID, err
+	return []byte(response.Ciphertext), err
 }
+
+// checksum identifies the current version of a key by the HMAC of a fixed text.
+func (v *Vault) checksum(ctx context.Context, keyID string) (string, error) {
+	text := base64.StdEncoding.EncodeToString([]byte("Mini Ozone key checksum"))
+	response, err := v.call(ctx, "hmac", keyID, vaultRequest{Input: text})
+	if err == nil && !strings.HasPrefix(response.HMAC, resultPrefix) {
+		err = errors.New("sse: Vault's answer is not an HMAC")
+	}
+	return keyChecksum(VaultKeyName(keyID), []byte(response.HMAC)), err
+}
+
+// VaultKeyName returns the name of the key in an id, which may be an ARN or an alias.
+func VaultKeyName(keyID string) string { return keyID[strings.LastIndexByte(keyID, '/')+1:] }
 
 // Unwrap decrypts the result of Wrap.
 func (v *Vault) Unwrap(ctx context.Context, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
@@ -98,19 +146,21 @@ func (v *Vault) Unwrap(ctx context.Context, id, encryptionContext string, wrappe
 }
 
 type vaultRequest struct {
+	Input          string `json:"input,omitempty"`
 	Plaintext      string `json:"plaintext,omitempty"`
 	Ciphertext     string `json:"ciphertext,omitempty"`
 	AssociatedData string `json:"associated_data,omitempty"` // base64, as the context is
 }
 
 type vaultResponse struct {
+	HMAC       string `json:"hmac"`
 	Plaintext  string `json:"plaintext"`
 	Ciphertext string `json:"ciphertext"`
 }
 
 // call performs one transit operation with a key.
 func (v *Vault) call(ctx context.Context, operation, keyID string, body vaultRequest) (vaultResponse, error) {
-	name := keyID[strings.LastIndexByte(keyID, '/')+1:]
+	name := VaultKeyName(keyID)
 	if !keyName.MatchString(name) {
 		return vaultResponse{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
 	}
@@ -134,19 +184,19 @@ func (v *Vault) call(ctx context.Context, operation, keyID string, body vaultReq
 		return vaultResponse{}, fmt.Errorf("sse: Vault: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	return readResponse(resp, keyID)
+	return readResponse(resp, operation, keyID)
 }
 
 // maxResponse limits the size of a response.
 const maxResponse = 64 << 10
 
-func readResponse(resp *http.Response, keyID string) (vaultResponse, error) {
+func readResponse(resp *http.Response, operation, keyID string) (vaultResponse, error) {
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusBadRequest, http.StatusNotFound:
 		return vaultResponse{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
 	case http.StatusForbidden:
-		return vaultResponse{}, fmt.Errorf("%w the key %q", ErrKMSDenied, keyID)
+		return vaultResponse{}, fmt.Errorf("%w the operation %s with the key %q", ErrKMSDenied, operation, keyID)
 	default:
 		return vaultResponse{}, fmt.Errorf("sse: Vault answers %s", resp.Status)
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -26,7 +27,8 @@ func TestVault(t *testing.T) {
 	cfg.Prefix, cfg.Key = "s3-", "main"
 	v := newVault(t, cfg)
 	key := sse.NewDataKey()
-	wrapped, id, err := v.Wrap(t.Context(), "", "Y3R4", key)
+	result, err := v.Wrap(t.Context(), "", "Y3R4", key)
+	wrapped, id := result.Ciphertext, result.KeyID
 	if err != nil || id != "main" || !strings.HasPrefix(string(wrapped), "vault:v1:") {
 		t.Fatalf("%q %q %v", wrapped, id, err)
 	}
@@ -40,14 +42,14 @@ func TestVault(t *testing.T) {
 		t.Error("unwrapped under another key")
 	}
 	const arn = "arn:aws:kms:us-east-1:1:key/other"
-	if wrapped, id, err = v.Wrap(t.Context(), arn, "", key); err != nil || id != arn {
-		t.Errorf("%q %v", id, err)
+	if result, err = v.Wrap(t.Context(), arn, "", key); err != nil || result.KeyID != arn {
+		t.Errorf("%q %v", result.KeyID, err)
 	}
-	if got, err := v.Unwrap(t.Context(), id, "", wrapped); err != nil || got != key {
+	if got, err := v.Unwrap(t.Context(), arn, "", result.Ciphertext); err != nil || got != key {
 		t.Errorf("by ARN: %v", err)
 	}
 	for _, bad := range []string{"root", "gone", "..", "a/..", "a?b", "x/", strings.Repeat("k", 129)} {
-		if _, _, err := v.Wrap(t.Context(), bad, "", key); !errors.Is(err, sse.ErrKMSKey) {
+		if _, err := v.Wrap(t.Context(), bad, "", key); !errors.Is(err, sse.ErrKMSKey) {
 			t.Errorf("key %q: %v", bad, err)
 		}
 	}
@@ -56,17 +58,17 @@ func TestVault(t *testing.T) {
 func TestVaultFails(t *testing.T) {
 	cfg := ssetest.Vault(t, false, "k")
 	v := newVault(t, cfg)
-	if _, _, err := v.Wrap(t.Context(), "", "", sse.DataKey{}); !errors.Is(err, sse.ErrKMSKey) {
+	if _, err := v.Wrap(t.Context(), "", "", sse.DataKey{}); !errors.Is(err, sse.ErrKMSKey) {
 		t.Errorf("no default key: %v", err)
 	}
 	if err := os.WriteFile(cfg.TokenFile, []byte("s.old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := v.Wrap(t.Context(), "k", "", sse.DataKey{}); !errors.Is(err, sse.ErrKMSDenied) || strings.Contains(err.Error(), "s.old") {
+	if _, err := v.Wrap(t.Context(), "k", "", sse.DataKey{}); !errors.Is(err, sse.ErrKMSDenied) || strings.Contains(err.Error(), "s.old") {
 		t.Errorf("wrong token: %v", err)
 	}
 	sealed := newVault(t, ssetest.Vault(t, true, "k"))
-	if _, _, err := sealed.Wrap(t.Context(), "k", "", sse.DataKey{}); err == nil || errors.Is(err, sse.ErrKMSKey) {
+	if _, err := sealed.Wrap(t.Context(), "k", "", sse.DataKey{}); err == nil || errors.Is(err, sse.ErrKMSKey) {
 		t.Errorf("sealed: %v", err)
 	}
 	for _, bad := range []sse.VaultConfig{{}, {Address: "vault:8200", TokenFile: cfg.TokenFile}, {Address: "http://h"}, {Address: "http://h", TokenFile: "/no/such"}} {
@@ -87,7 +89,41 @@ func TestAnswerWithoutACiphertextIsAnError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := vault.Wrap(t.Context(), "k", "", sse.NewDataKey()); err == nil {
+	if _, err := vault.Wrap(t.Context(), "k", "", sse.NewDataKey()); err == nil {
 		t.Error("an object would be stored without its data key")
+	}
+}
+
+// A key is replaced before each call in turn, and is put back later. Data keys with the same checksum must all be
+// readable or all be lost, because the check tries only one of them.
+func TestChecksumTellsApartKeysWithTheSameName(t *testing.T) {
+	original, other := ssetest.Vault(t, false, "k"), ssetest.Vault(t, false, "k")
+	for replacedAt := range int32(8) {
+		var calls atomic.Int32
+		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			to := original.Address
+			if n := calls.Add(1); n > replacedAt && n <= replacedAt+9 {
+				to = other.Address
+			}
+			http.Redirect(w, r, to+r.URL.Path, http.StatusTemporaryRedirect)
+		}))
+		t.Cleanup(front.Close)
+		cfg := original
+		cfg.Address = front.URL
+		writer, reader, readable := newVault(t, cfg), newVault(t, original), map[string]bool{}
+		for range 12 {
+			wrapped, err := writer.Wrap(t.Context(), "k", "", sse.NewDataKey())
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = reader.Unwrap(t.Context(), "k", "", wrapped.Ciphertext)
+			if earlier, seen := readable[wrapped.KeyChecksum]; seen && earlier != (err == nil) {
+				t.Fatalf("replaced after %d calls: both keys have the checksum %q", replacedAt, wrapped.KeyChecksum)
+			}
+			readable[wrapped.KeyChecksum] = err == nil
+		}
+		if len(readable) != 2 {
+			t.Errorf("replaced after %d calls: two keys have the checksums %v", replacedAt, readable)
+		}
 	}
 }

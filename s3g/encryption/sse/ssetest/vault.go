@@ -2,6 +2,8 @@
 package ssetest
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
@@ -48,9 +50,10 @@ func Vault(t testing.TB, sealed bool, keys ...string) sse.VaultConfig {
 	return sse.VaultConfig{Address: srv.URL, Mount: "transit", TokenFile: token}
 }
 
-// transit handles encrypt and decrypt.
+// transit handles encrypt, decrypt and hmac.
 func transit(w http.ResponseWriter, r *http.Request, operation, name string, key *sse.DataKey) {
 	var in struct {
+		Input          []byte `json:"input"`
 		Plaintext      string `json:"plaintext"`
 		Ciphertext     string `json:"ciphertext"`
 		AssociatedData string `json:"associated_data"`
@@ -69,6 +72,10 @@ func transit(w http.ResponseWriter, r *http.Request, operation, name string, key
 		}
 		wrapped := sse.Wrap(key[:], "transit", name+in.AssociatedData, sse.DataKey(raw))
 		out["ciphertext"] = "vault:v1:" + base64.StdEncoding.EncodeToString(wrapped)
+	case "hmac":
+		mac := hmac.New(sha256.New, key[:])
+		mac.Write(in.Input)
+		out["hmac"] = "vault:v1:" + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 	case "decrypt":
 		raw, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(in.Ciphertext, "vault:v1:"))
 		plain, wrong := sse.Unwrap(key[:], "transit", name+in.AssociatedData, raw)
