@@ -148,7 +148,7 @@ func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).Str("node", node).Str("reason", b.Reason)
 	if b.GetBlock().GetLocal() == 0 {
 		log.Msg("incomplete replica reported")
-		t.repair.ReportIncomplete(b.GetBlock().GetContainer())
+		t.repair.ReportIncompleteReplica(node, b.GetBlock().GetContainer())
 		return
 	}
 	log.Uint64("local", b.Block.Local).Msg("bad block reported")

@@ -59,9 +59,7 @@ func (e *edit) apply(tx *table.Txn) {
 	if !e.Attacked.IsZero() {
 		row.AttackedNs = e.Attacked.UnixNano()
 	}
-	if e.FurtherKeys = missingKeys(tx, 0, e.Keyrings[:min(1, len(e.Keyrings))]); len(e.FurtherKeys) > 0 {
-		e.MissingKeys = missingKeys(tx, 0, e.Keyrings)
-	}
+	e.MissingKeys = missingKeys(tx, 0, e.Keyrings)
 	table.Restore.Put(tx, nil, row)
 }
 

@@ -39,8 +39,7 @@ type Options struct {
 type Result struct {
 	Objects, Bytes uint64   // versions, and bytes of all blocks
 	Lacking        uint64   // blocks that the backup does not have
-	FurtherKeys    []string // ids of encryption keys that objects need, and that the first keyring lacks
-	MissingKeys    []string // those of the FurtherKeys that no keyring has
+	MissingKeys    []string // ids of encryption keys that objects need, and that no keyring has
 	Changed        []string // buckets whose redundancy does not fit on the disks, and has become the default
 	SingleCopies   bool     // some data have one copy, and will not get more by themselves
 	Load           float64  // the share of the free space that the data will take; 0 for a cluster

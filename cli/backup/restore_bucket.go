@@ -15,7 +15,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/backup/place"
-	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -40,11 +39,10 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
 	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
 	r.folders, r.ID, r.Incomplete = []string{dir}, conf.Default().String("ozone.om.node.id"), true
-	result, err := r.restore(ctx, at, point)
-	if err != nil {
+	if _, err := r.restore(ctx, at, point); err != nil {
 		return err
 	}
-	if err := r.addConfiguredKeys(point.Files[0].EncryptionKeys, result); err != nil {
+	if err := r.addConfiguredKeys(point.Files[0].EncryptionKeys); err != nil {
 		return err
 	}
 	from := s3import.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()}
@@ -66,8 +64,8 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 		r.bucket, timeOf(point.Point), copied)
 }
 
-// addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys.
-func (r *restoring) addConfiguredKeys(ofPoint []byte, result restore.Result) error {
+// addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys with other ids.
+func (r *restoring) addConfiguredKeys(keys []byte) error {
 	settings, err := r.Config()
 	if err != nil {
 		return err
@@ -76,33 +74,16 @@ func (r *restoring) addConfiguredKeys(ofPoint []byte, result restore.Result) err
 	if err != nil { // the restore point usually has all keys
 		fmt.Fprintf(r.Err, "Warning: %v.\n", err)
 	}
-	keys := mergeKeys(ofPoint, configured, result)
+	for line := range bytes.Lines(configured) {
+		extended := slices.Concat(keys, []byte("\n"), line)
+		if _, err := sse.ParseKeyring(extended); err == nil {
+			keys = extended
+		}
+	}
 	if keys == nil {
 		return nil
 	}
 	return os.WriteFile(filepath.Join(r.keysDir(), disks.SSEKey), keys, 0o600)
-}
-
-// mergeKeys returns a key file with one key for each id. A configured key replaces the key of the restore point with
-// the same id only if objects need the configured key.
-func mergeKeys(ofPoint, configured []byte, result restore.Result) (merged []byte) {
-	add := func(line []byte) {
-		extended := slices.Concat(merged, line, []byte("\n"))
-		if _, err := sse.ParseKeyring(extended); err == nil {
-			merged = extended
-		}
-	}
-	for line := range bytes.Lines(configured) {
-		id, _, _ := strings.Cut(string(line), ":")
-		id = strings.TrimSpace(id)
-		if slices.Contains(result.FurtherKeys, id) && !slices.Contains(result.MissingKeys, id) {
-			add(line)
-		}
-	}
-	for line := range bytes.Lines(slices.Concat(ofPoint, []byte("\n"), configured)) {
-		add(line)
-	}
-	return merged
 }
 
 // trialSettings returns the settings of a trial that reads a backup, and has a root user. Of the user's settings, which

@@ -17,6 +17,8 @@ type disk struct {
 	c        *cluster
 	node     *commonpb.Node
 	up       bool
+	readOnly bool // repairs of replicas fail
+	hangs    bool // orders are never carried out
 	capacity uint64
 	replicas map[uint64]*replica
 	shards   map[shardKey]*shard
@@ -129,7 +131,7 @@ func (d *disk) heartbeat() {
 
 func (d *disk) work() {
 	d.queue = slices.DeleteFunc(d.queue, func(o *dnpb.Order) bool {
-		if d.c.flaky && d.c.rand.IntN(3) > 0 {
+		if d.hangs || (d.c.flaky && d.c.rand.IntN(3) > 0) {
 			return false
 		}
 		m := o.ProtoReflect()
@@ -200,9 +202,12 @@ func (d *disk) read(o *dnpb.ReconcileContainer) (blocks blockSet, all bool) {
 }
 
 func (d *disk) reconcile(o *dnpb.ReconcileContainer) ozerr.Code {
+	if d.readOnly {
+		return ozerr.DiskFull
+	}
 	info, listed := d.c.log[o.Container], d.c.listed[o.Container]
 	r, unlucky := d.replicas[o.Container], d.unlucky()
-	got, _ := d.read(o)
+	got, all := d.read(o)
 	if got &= listed; unlucky {
 		got &= 0xff // it stops in the middle
 	}
@@ -215,8 +220,11 @@ func (d *disk) reconcile(o *dnpb.ReconcileContainer) ozerr.Code {
 	if r.blocks != 0 {
 		d.replicas[o.Container] = r
 	}
-	if listed&^r.blocks != 0 || unlucky {
+	if unlucky || (!all && listed&^r.blocks != 0) {
 		return ozerr.Unavailable
+	}
+	if d.lost = listed &^ r.blocks; d.lost != 0 {
+		return ozerr.BlockNotFound
 	}
 	return ""
 }

@@ -4,7 +4,7 @@
 // of a failed write (client.ensureRepair). So the members of a container are complete unless the container is doubtful:
 // this leader has heard of a failed write, or the container was no longer open when the term began. The doubt ends when
 // the container is closed and its members agree. Blocks that a datanode lost while it was down are detected when it
-// compares its containers with om's lists.
+// compares its containers with om's lists. A member that has lost blocks says nothing about the other members.
 
 package repair
 
@@ -149,14 +149,14 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 
 // completeContents returns the content ids of the members that are known to hold every acknowledged block.
 func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
-	all, compared := map[contentID]int{}, map[contentID]int{}
+	all, witnesses := map[contentID]int{}, map[contentID]int{}
 	for _, r := range members {
 		if r.Verified {
 			complete = append(complete, contentOf(r.Report))
 		}
 		if r.Report != nil && (n.fresh[r.Node.ID] || r.Report.State == dnpb.ContainerState_CLOSED) {
-			if all[contentOf(r.Report)]++; n.compared[r.Node.ID] && !r.Partial {
-				compared[contentOf(r.Report)]++
+			if all[contentOf(r.Report)]++; n.hasLostNothing(c, r) {
+				witnesses[contentOf(r.Report)]++
 			}
 		}
 	}
@@ -166,11 +166,17 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 	// If more members agree than can have missed a write, every block is on at least one of them. As their contents are
 	// equal, every block is then on all of them.
 	for content, agreeing := range all {
-		if agreeing == len(members) || compared[content] > n.mayHaveMissed(c) {
+		if (agreeing == len(members) && !c.AllMayLackBlocks()) || witnesses[content] > n.mayHaveMissed(c) {
 			complete = append(complete, content)
 		}
 	}
 	return complete
+}
+
+// hasLostNothing reports whether a member still has every block that it has acknowledged.
+func (n *copyCount) hasLostNothing(c *evaluation.Container, r evaluation.Replica) bool {
+	return n.compared[r.Node.ID] && !r.Partial && r.Report.State != dnpb.ContainerState_UNHEALTHY &&
+		n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
 }
 
 // mayHaveMissed returns how many members can lack the same acknowledged block. Members also differ briefly
@@ -194,7 +200,7 @@ func (a *assessment) doubts(info *ompb.ContainerInfo) bool {
 // agreed reports whether a container and all its members are closed, and the members have the same content or were each
 // completed from om's list.
 func agreed(c *evaluation.Container) bool {
-	members, same, verified := c.Members(), true, true
+	members, same, verified := c.Members(), !c.AllMayLackBlocks(), true
 	for _, r := range members {
 		if r.Report.GetState() != dnpb.ContainerState_CLOSED {
 			return false

@@ -189,7 +189,19 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 	m.RunSoon()
 }
 
-// ReportIncomplete handles a datanode's report that its replica lacks blocks that om lists. If the
+// ReportIncompleteReplica is ReportIncomplete for a datanode's report about its own replica or shard.
+func (m *Manager) ReportIncompleteReplica(node string, container uint64) {
+	at := replicaKey{container, node}
+	m.running.notePartial(heldKey{replicaKey: at})
+	for _, shard := range m.view.Shards(container) {
+		if shard.Node == node {
+			m.running.notePartial(heldKey{at, shard.ID()})
+		}
+	}
+	m.ReportIncomplete(container)
+}
+
+// ReportIncomplete handles a report that some replica lacks blocks that om lists. If the
 // container is open, it is closed first. Then each replica is compared with om's list, and gets missing
 // blocks from the others.
 func (m *Manager) ReportIncomplete(container uint64) {

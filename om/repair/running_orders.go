@@ -94,7 +94,16 @@ func (r *running) history(at heldKey) (failures int, proof contentID, compared b
 	return r.failures[at.replicaKey].count, proof, compared
 }
 
-// isPartial reports whether the last order to complete a replica or shard has failed.
+// notePartial records a datanode's report that its replica or shard lacks blocks.
+func (r *running) notePartial(at heldKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.partial[at] = true
+	delete(r.verified, at)
+}
+
+// isPartial reports whether a replica or shard may lack blocks, because its datanode has said so or an order to
+// complete it has failed. Only a successful order for all blocks ends this state.
 func (r *running) isPartial(at heldKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

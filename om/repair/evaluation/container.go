@@ -24,7 +24,7 @@ type Replica struct {
 
 	Verified     bool // the replica was reconciled with om's list, and its content has not changed since
 	Compared     bool // the replica was reconciled with om's list, but its content may have changed since
-	Partial      bool // the last attempt to complete the replica has failed, so it may lack blocks
+	Partial      bool // the replica was reported as incomplete, or the last attempt to complete it has failed
 	RepairFailed bool // several attempts have failed
 	Busy         bool // an order for it is running, or has to wait after a failure
 }
@@ -58,6 +58,19 @@ type Container struct {
 // blocks cannot be committed, and after a fruitless order they are known to be unreadable. They may be removed only
 // after the fence.
 func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fruitless }
+
+// AllMayLackBlocks reports whether equal contents of the members prove nothing, because one member may lack blocks and
+// none is known to be complete. Blocks that are already known to be missing do not count.
+func (c *Container) AllMayLackBlocks() bool {
+	partial := false
+	for _, r := range c.Members() {
+		if r.Verified {
+			return false
+		}
+		partial = partial || r.Partial
+	}
+	return partial && !c.Lacks
+}
 
 // DomainsWithout returns the failure domains of all members but the dead ones and the given node.
 func (c *Container) DomainsWithout(node string) (domains []fleet.FailureDomain) {

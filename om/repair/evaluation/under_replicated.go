@@ -156,6 +156,7 @@ func (j *evaluator) repairDiffering() {
 // compare orders members to be reconciled with om's list. It always includes QUASI_CLOSED members. If doubt is set, it
 // includes members that are not Verified. If once is set, it includes members that were never Compared.
 func (j *evaluator) compare(doubt, once bool) {
+	doubt = doubt || j.AllMayLackBlocks()
 	for _, r := range j.members {
 		closed := r.Report.GetState() == dnpb.ContainerState_CLOSED
 		if r.condition() != present || (closed && (r.Verified || !doubt) && (r.Compared || !once)) {
