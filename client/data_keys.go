@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/mini-ozone/mini-ozone/internal/keytrial"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -10,13 +11,13 @@ import (
 
 // DataKey is the wrapped key of one object, see ompb.DataKey.
 type DataKey struct {
-	Kind, KeyID, Context string
-	Wrapped              []byte
-	InVault              bool
+	Kind, KeyID, KeyChecksum, Context string
+	Wrapped                           []byte
+	InVault                           bool
 }
 
 func dataKeyFrom(k *ompb.DataKey) DataKey {
-	return DataKey{k.GetKind(), k.GetKeyId(), k.GetContext(), k.GetWrapped(), k.InVault()}
+	return DataKey{k.GetKind(), k.GetKeyId(), k.GetKeyChecksum(), k.GetContext(), k.GetWrapped(), k.InVault()}
 }
 
 // DataKey returns the wrapped key of an object. The result is empty if the client has the key.
@@ -41,6 +42,22 @@ func (c *Client) EachDataKey(ctx context.Context, after uint64,
 		index, from = cmp.Or(index, state.DataKeys.GetIndex()), state.DataKeys.GetNext()
 	}
 	return index, nil
+}
+
+// NeedsEncryptionKey reports whether any object, past version or upload needs the encryption key that has wrapped a
+// data key. It may read the rows of all objects.
+func (c *Client) NeedsEncryptionKey(ctx context.Context, of DataKey) (bool, error) {
+	found := errors.New("found")
+	_, err := c.EachDataKey(ctx, 0, func(key *ompb.DataKey) error {
+		if key.KeyId == of.KeyID && key.KeyChecksum == of.KeyChecksum {
+			return found
+		}
+		return nil
+	})
+	if errors.Is(err, found) {
+		return true, nil
+	}
+	return false, err
 }
 
 // UnusableKeys returns the encryption keys that objects need, and that some running gateway cannot use. It reads the

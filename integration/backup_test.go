@@ -666,6 +666,7 @@ func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
 		minio.PutObjectOptions{ServerSideEncryption: kms})
 	check(t, err)
 	admin := newOperator(t, "--om", store.om, "-D", backupPassword)
+	admin.run("admin check")
 	admin.run("backup run --without-keys --new " + dir + "/usb")
 	admin.run("backup restore " + dir + "/usb " + dir + "/new")
 
@@ -680,5 +681,9 @@ func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
 		check(t, store.interrupt())
 	}
 	store = startLocal(t, dir+"/new", append(from, withVault...)...)
-	newOperator(t, "--om", store.om).run("backup wait")
+	admin = newOperator(t, "--om", store.om)
+	admin.run("backup wait")
+	if out, err := admin.try("admin status"); err != nil || strings.Contains(out, "passed") {
+		t.Errorf("only the original has passed a check: %v\n%s", err, out)
+	}
 }

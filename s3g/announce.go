@@ -20,11 +20,13 @@ type Announcer struct {
 	Store storage.Cluster
 	Keys  encryption.MasterKeys
 	Self  client.Announcement // Run adds what concerns the keys
+
+	keyProblems func() []client.Problem // may be nil
 }
 
 func (s *Server) announcer() Announcer {
 	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read()}
-	return Announcer{s.store, s.cfg.MasterKeys, self}
+	return Announcer{s.store, s.cfg.MasterKeys, self, s.encryptionProblems}
 }
 
 // Run announces the gateway regularly until ctx ends.
@@ -49,6 +51,7 @@ func (a Announcer) Run(ctx context.Context) {
 func (a Announcer) send(ctx context.Context, announcement client.Announcement) client.KeyTrial {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	announcement.HasKeyProblem = a.keyProblems != nil && len(a.keyProblems()) > 0
 	trial, _ := a.Store.AnnounceGateway(ctx, announcement)
 	return trial
 }

@@ -116,10 +116,31 @@ func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
 	setToken(ssetest.Token)
 	awaitProblem(t, store, "encryption-keys-missing", false)
 
-	setToken("not\na header") // so no request reaches Vault
-	ask(t, "PUT", url, "secret", sseName, "aws:kms", sseName+"-aws-kms-key-id", "remote")
+	for _, token := range []string{"expired", "not\na header"} { // with the second, no request reaches Vault
+		setToken(token)
+		ask(t, "PUT", url, "secret", sseName, "aws:kms", sseName+"-aws-kms-key-id", "remote")
+		awaitProblem(t, store, "encryption-keys-missing", true)
+		setToken(ssetest.Token)
+		awaitProblem(t, store, "encryption-keys-missing", false)
+	}
+}
+
+func TestLostKeyIsForgottenWithItsLastObject(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	store := ozonetest.Start(t)
+	ring, err := sse.ParseKeyring(sse.NewKeyFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	url := gatewayWithKeys(t, store, encryption.MasterKeys{ClusterKeys: ring}) + "/key"
+	_, _, answer := ask(t, "POST", url+"?uploads", "", sseName, "AES256")
+	_, id, _ := strings.Cut(answer, "<UploadId>")
+	id, _, _ = strings.Cut(id, "<")
+	withoutKey := gatewayWithKeys(t, store, encryption.MasterKeys{}) + "/key"
+	ask(t, "PUT", withoutKey+"?partNumber=1&uploadId="+id, "secret")
 	awaitProblem(t, store, "encryption-keys-missing", true)
-	setToken(ssetest.Token)
+	ask(t, "DELETE", url+"?uploadId="+id, "")
 	awaitProblem(t, store, "encryption-keys-missing", false)
 }
 
@@ -130,10 +151,16 @@ func TestStatusReportsALostKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.key.file", file))
+	ring, err := sse.ReadKeyring(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := gatewayWithKeys(t, store, encryption.MasterKeys{ClusterKeys: ring})
 	if err := os.WriteFile(file, sse.NewKeyFile(), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	awaitProblem(t, store, "encryption-key-file-changed", true)
+	awaitStopAnswer(t, store, other, "have a problem with their encryption keys")
 }
 
 // awaitProblem waits until the status has a kind of problem, or no longer has it.

@@ -94,10 +94,9 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 			Kind:    "encryption-keys-missing",
 			Error:   true,
 			Title:   "Keys of encrypted objects are missing",
-			Meaning: "Objects that were encrypted with them cannot be read.",
+			Meaning: "Objects that are encrypted with these keys cannot be read or written.",
 			Action: "Find a copy of the old key file, and add its lines below those of the present one (sse.key in " +
-				"the data folder, or ozone.s3g.sse.key.file). If two keys have the same id, only one can be in " +
-				"the file: keep a copy of the other. Then restart the gateways.",
+				"the data folder, or ozone.s3g.sse.key.file). Then restart the gateways.",
 		}
 		if s.cfg.KMS != nil {
 			p.Action = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +

@@ -90,6 +90,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.encryption.RetryMissingKeys(ctx) })
+	s.watcher.Go(func() { s.gateway.encryption.ForgetUnneededKeys(ctx) })
 	s.watcher.Go(func() { s.gateway.encryption.WatchKeyFile(ctx) })
 	s.stopAnnouncing = ticks.Go(ctx, s.announcer().Run)
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).

@@ -35,7 +35,7 @@ func (e *edit) apply(tx *table.Txn) {
 		table.TokenKeys.Delete(tx, name)
 	}
 	node := &ompb.NodeInfo{Node: &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode},
-		OpState: string(ompb.InMaintenance)}
+		OpState: string(ompb.InMaintenance), RegisteredNs: e.now.UnixNano()}
 	table.Nodes.Put(tx, []byte(ompb.BackupNode), node)
 	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
 		b := table.Buckets.Get(tx, name)
@@ -61,6 +61,16 @@ func (e *edit) apply(tx *table.Txn) {
 	}
 	e.MissingKeys = missingKeys(tx, 0, e.Keyrings)
 	table.Restore.Put(tx, nil, row)
+	forgetPassedChecks(tx)
+}
+
+// forgetPassedChecks removes the results that prove nothing about the new store. A failed check still stops deletions.
+func forgetPassedChecks(tx *table.Txn) {
+	if last := table.Check.Get(tx, nil).GetLast(); last != nil && !last.Passed {
+		table.Check.Put(tx, nil, &ompb.CheckRecord{Last: last})
+	} else {
+		table.Check.Delete(tx, nil)
+	}
 }
 
 func keysOf(rows *table.Iter) (keys [][]byte) {

@@ -64,7 +64,7 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 		r.bucket, timeOf(point.Point), copied)
 }
 
-// addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys with other ids.
+// addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys.
 func (r *restoring) addConfiguredKeys(keys []byte) error {
 	settings, err := r.Config()
 	if err != nil {

@@ -125,6 +125,27 @@ func (c *Census) AddGateways(gateways []Server) {
 	}
 	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
 	c.Services = append(c.Services, decryptionServices(gateways)...)
+	if service, needed := workingKeysService(gateways); needed {
+		c.Services = append(c.Services, service)
+	}
+}
+
+// workingKeysService keeps the last gateway whose encryption keys have no problem. If all gateways have such a problem,
+// the service is not needed, so that they can be restarted with the right keys.
+func workingKeysService(gateways []Server) (service Service, needed bool) {
+	service = Service{Group: Group{Need: 1},
+		Outage: `All other gateways have a problem with their encryption keys, which "ozone admin status" shows.`}
+	problem := false
+	for _, s := range gateways {
+		switch {
+		case s.Condition == Gone:
+		case s.Announced.GetHasKeyProblem():
+			problem = true
+		default:
+			service.Copies = append(service.Copies, Copy{s.ID, Good})
+		}
+	}
+	return service, problem && len(service.Copies) > 0
 }
 
 // decryptionServices returns a service for each key with which one running gateway encrypts, and which another lacks.

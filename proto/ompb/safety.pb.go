@@ -344,6 +344,7 @@ type AnnounceGateway struct {
 	HasVault       bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                  // it is configured to use Vault
 	Answer         *KeyTrialAnswer        `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`                                       // to a KeyTrial in the response to an earlier announcement
 	Ip             string                 `protobuf:"bytes,8,opt,name=ip,proto3" json:"ip,omitempty"`                                               // on which it listens; "": on all addresses, or on 127.0.0.1
+	HasKeyProblem  bool                   `protobuf:"varint,9,opt,name=has_key_problem,json=hasKeyProblem,proto3" json:"has_key_problem,omitempty"` // it reports a missing encryption key, a failing Vault or a changed key file
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -432,6 +433,13 @@ func (x *AnnounceGateway) GetIp() string {
 		return x.Ip
 	}
 	return ""
+}
+
+func (x *AnnounceGateway) GetHasKeyProblem() bool {
+	if x != nil {
+		return x.HasKeyProblem
+	}
+	return false
 }
 
 // Place is where an om keeps its metadata.
@@ -527,7 +535,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"neighbours\x12\x18\n" +
 	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
 	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
-	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\x85\x02\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xad\x02\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
@@ -536,7 +544,8 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x12\x1b\n" +
 	"\thas_vault\x18\x06 \x01(\bR\bhasVault\x120\n" +
 	"\x06answer\x18\a \x01(\v2\x18.ozone.om.KeyTrialAnswerR\x06answer\x12\x0e\n" +
-	"\x02ip\x18\b \x01(\tR\x02ip\"Y\n" +
+	"\x02ip\x18\b \x01(\tR\x02ip\x12&\n" +
+	"\x0fhas_key_problem\x18\t \x01(\bR\rhasKeyProblem\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +

@@ -2,7 +2,6 @@ package encryption
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -16,13 +15,15 @@ import (
 const (
 	maxFailedKeys = 10
 	lookEvery     = 2 * time.Second
+	// searchRest is the pause after a search for objects that need a key, as a multiple of the duration of the search.
+	searchRest = 200
 )
 
-// failedKeys has data keys that requests could not unwrap, one for each id of an encryption key. If Vault was
+// failedKeys has data keys that requests could not unwrap, one for each encryption key. If Vault was
 // unavailable for a new object, nothing is Wrapped in the entry.
 type failedKeys struct {
 	mu   sync.Mutex
-	byID map[string]client.DataKey
+	byID map[string]client.DataKey // by the id and the checksum of the encryption key
 }
 
 func (f *failedKeys) add(key client.DataKey) {
@@ -31,8 +32,9 @@ func (f *failedKeys) add(key client.DataKey) {
 	if f.byID == nil {
 		f.byID = map[string]client.DataKey{}
 	}
-	if _, known := f.byID[key.KeyID]; !known && len(f.byID) < maxFailedKeys {
-		f.byID[key.KeyID] = key
+	id := key.KeyID + ":" + key.KeyChecksum
+	if _, known := f.byID[id]; !known && len(f.byID) < maxFailedKeys {
+		f.byID[id] = key
 	}
 }
 
@@ -49,7 +51,13 @@ func (f *failedKeys) all() map[string]client.DataKey {
 }
 
 // MissingKeys returns the ids of up to ten encryption keys that requests have needed and could not use.
-func (k *Service) MissingKeys() []string { return slices.Sorted(maps.Keys(k.failed.all())) }
+func (k *Service) MissingKeys() (ids []string) {
+	for _, key := range k.failed.all() {
+		ids = append(ids, key.KeyID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
 
 // RetryMissingKeys tries the MissingKeys regularly until ctx ends, and forgets those that work again, for example
 // after Vault was unsealed.
@@ -66,14 +74,25 @@ func (k *Service) RetryMissingKeys(ctx context.Context) {
 func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
 	if key.InVault && key.Wrapped == nil {
 		_, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
-		return !vaultIsUnavailable(err)
+		return !k.cfg.KMS.NeedsOperator(key.KeyID, err)
 	}
 	return k.cfg.Try(ctx, key) == nil
 }
 
-// vaultIsUnavailable reports whether a call of Vault has failed for a reason that no client can cause.
-func vaultIsUnavailable(err error) bool {
-	return err != nil && !errors.Is(err, sse.ErrKMSKey) && !errors.Is(err, sse.ErrKMSDenied)
+// ForgetUnneededKeys forgets the MissingKeys whose objects have been deleted and purged. It runs until ctx ends.
+func (k *Service) ForgetUnneededKeys(ctx context.Context) {
+	for pause := lookEvery; ticks.Sleep(ctx, pause); {
+		began := time.Now()
+		for id, key := range k.failed.all() {
+			if key.Wrapped == nil {
+				continue
+			}
+			if needed, err := k.store.NeedsEncryptionKey(ctx, key); err == nil && !needed {
+				k.failed.remove(id)
+			}
+		}
+		pause = min(lookEvery+searchRest*time.Since(began), time.Hour)
+	}
 }
 
 // FileLacksKeys reports whether a restart would lose a key, because ClusterKeysFile is unreadable or has changed.

@@ -22,6 +22,7 @@ func Absent(err error) bool {
 type Cluster interface {
 	ReportProblems(ctx context.Context, source string, problems []client.Problem) error
 	AnnounceGateway(ctx context.Context, a client.Announcement) (client.KeyTrial, error)
+	NeedsEncryptionKey(ctx context.Context, of client.DataKey) (bool, error)
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)
 	Roles(ctx context.Context) (client.Roles, error)
 	Status(ctx context.Context) (client.ClusterStatus, error)

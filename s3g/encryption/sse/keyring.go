@@ -30,11 +30,11 @@ var ErrUnknownKey = errors.New("sse: no cluster key of that id")
 
 // Keyring holds the keys of the cluster. The first one wraps the data keys of new objects; all of
 // them can unwrap. To rotate keys, add a new first one. Existing objects keep their wrapped keys
-// until they are copied.
+// until they are copied. If several keys have the same id, the first of them wraps, and each can unwrap.
 type Keyring struct {
-	ids  []string
-	keys map[string][]byte
-	kms  bool // see ServesKMS
+	ids  []string            // without duplicates
+	keys map[string][][]byte // by id
+	kms  bool                // see ServesKMS
 }
 
 // maxKeyID is the largest length of the id of a key. om has the same limit.
@@ -44,7 +44,7 @@ const maxKeyID = 64
 // `:checksum`, as generated lines do. Empty lines and those that start with # are skipped. Errors contain the number
 // of a line, but no keys.
 func ParseKeyring(text []byte) (*Keyring, error) {
-	k := &Keyring{keys: map[string][]byte{}}
+	k := &Keyring{keys: map[string][][]byte{}}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 || line[0] == '#' {
@@ -66,16 +66,26 @@ func ParseKeyring(text []byte) (*Keyring, error) {
 			return nil, fmt.Errorf("sse: line %d: want id:key, with an id of 1 to %d characters", i+1, maxKeyID)
 		case err != nil || len(key) != KeySize:
 			return nil, fmt.Errorf("sse: line %d: the key is not base64 of %d bytes", i+1, KeySize)
-		case k.keys[id] != nil:
-			return nil, fmt.Errorf("sse: line %d: a second key %q", i+1, id)
 		}
-		k.ids = append(k.ids, id)
-		k.keys[id] = key
+		k.add(id, key)
 	}
 	if len(k.ids) == 0 {
 		return nil, errors.New("sse: no key")
 	}
 	return k, nil
+}
+
+func (k *Keyring) add(id string, key []byte) {
+	if k.keys[id] == nil {
+		k.ids = append(k.ids, id)
+	}
+	if !k.has(id, key) {
+		k.keys[id] = append(k.keys[id], key)
+	}
+}
+
+func (k *Keyring) has(id string, key []byte) bool {
+	return slices.ContainsFunc(k.keys[id], func(own []byte) bool { return bytes.Equal(own, key) })
 }
 
 // ReadKeyring reads a file of keys, which only its owner and its group may have permission to
@@ -122,7 +132,12 @@ func keyChecksum(id string, key []byte) string {
 
 // Includes reports whether the keyring has every key of another one, under the same id.
 func (k *Keyring) Includes(other *Keyring) bool {
-	return !slices.ContainsFunc(other.ids, func(id string) bool { return !bytes.Equal(k.keys[id], other.keys[id]) })
+	for id, keys := range other.keys {
+		if slices.ContainsFunc(keys, func(key []byte) bool { return !k.has(id, key) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // Fingerprints returns `id:checksum` for each key, which is no secret. The keyring may be nil.
@@ -131,7 +146,9 @@ func (k *Keyring) Fingerprints() (all []string) {
 		return nil
 	}
 	for _, id := range k.ids {
-		all = append(all, id+":"+keyChecksum(id, k.keys[id]))
+		for _, key := range k.keys[id] {
+			all = append(all, id+":"+keyChecksum(id, key))
+		}
 	}
 	return all
 }
@@ -148,27 +165,41 @@ func (k *Keyring) GoString() string { return k.String() }
 // Wrap wraps a data key with the current key, and returns the id of that key.
 func (k *Keyring) Wrap(key DataKey) (wrapped []byte, id string) {
 	id = k.ids[0]
-	return Wrap(k.keys[id], KindS3, id, key), id
+	return Wrap(k.keys[id][0], KindS3, id, key), id
 }
 
 // Unwrap is the inverse of Wrap. It returns ErrUnknownKey if the keyring has no key with that id,
 // and ErrWrongKey if it is another key.
 func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
-	master := k.keys[id]
-	if master == nil {
-		return DataKey{}, fmt.Errorf("%w: %q", ErrUnknownKey, id)
-	}
-	return Unwrap(master, KindS3, id, wrapped)
+	return k.unwrap(KindS3, id, "", wrapped)
 }
 
-// kmsKey returns the key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if there is
-// none.
+// unwrap tries each key with an id. The keyring may be nil.
+func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
+	first, name := k.kmsKey(id)
+	if first == nil {
+		return key, fmt.Errorf("%w: %q", ErrUnknownKey, id)
+	}
+	authenticated := name
+	if kind == KindKMS {
+		authenticated += " " + encryptionContext
+	}
+	for _, master := range k.keys[name] {
+		if key, err = Unwrap(master, kind, authenticated, wrapped); err == nil {
+			break
+		}
+	}
+	return key, err
+}
+
+// kmsKey returns the first key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if
+// there is none.
 func (k *Keyring) kmsKey(id string) (master []byte, name string) {
 	name = strings.TrimPrefix(id, "arn:aws:kms:")
-	if k == nil {
+	if k == nil || k.keys[name] == nil {
 		return nil, name
 	}
-	return k.keys[name], name
+	return k.keys[name][0], name
 }
 
 // WrapKMS is Vault.Wrap with a key of the keyring, by default the current one. The id that it returns is MinIO's ARN.
@@ -182,11 +213,7 @@ func (k *Keyring) WrapKMS(id, encryptionContext string, key DataKey) ([]byte, st
 
 // UnwrapKMS is the inverse of WrapKMS. It reports whether the key was wrapped by this keyring, which may be nil.
 func (k *Keyring) UnwrapKMS(id, encryptionContext string, wrapped []byte) (DataKey, bool) {
-	master, name := k.kmsKey(id)
-	if master == nil {
-		return DataKey{}, false
-	}
-	key, err := Unwrap(master, KindKMS, name+" "+encryptionContext, wrapped)
+	key, err := k.unwrap(KindKMS, id, encryptionContext, wrapped)
 	return key, err == nil
 }
 
@@ -198,14 +225,10 @@ func (k *Keyring) Checksum(id string) string {
 
 // Try returns why the keyring cannot unwrap a data key, or nil. The keyring may be nil.
 func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) error {
-	master, authenticated := k.kmsKey(id)
-	if master == nil {
+	switch _, err := k.unwrap(kind, id, encryptionContext, wrapped); {
+	case errors.Is(err, ErrUnknownKey):
 		return errors.New("no key has this id")
-	}
-	if kind == KindKMS {
-		authenticated += " " + encryptionContext
-	}
-	if _, err := Unwrap(master, kind, authenticated, wrapped); err != nil {
+	case err != nil:
 		return errors.New("another key has this id")
 	}
 	return nil

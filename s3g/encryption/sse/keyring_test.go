@@ -55,8 +55,7 @@ func TestRotation(t *testing.T) {
 func TestParseKeyring(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty": "", "comments": "# x\n\n", "no id": ":AAAA\n", "no key": "k1\n", "short": "k1:AAAA\n",
-		"no base64": "k1:" + strings.Repeat("!", 44), "twice": line("a", 'x') + line("a", 'y'),
-		"spaces": line("a b", 'x'), "long id": line(strings.Repeat("i", maxKeyID+1), 'x'),
+		"no base64": "k1:" + strings.Repeat("!", 44), "spaces": line("a b", 'x'), "long id": line(strings.Repeat("i", maxKeyID+1), 'x'),
 	} {
 		if k, err := ParseKeyring([]byte(text)); err == nil {
 			t.Errorf("%s: %v", name, k)
@@ -167,4 +166,26 @@ func FuzzParseKeyring(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestKeysWithTheSameIDAllUnwrap(t *testing.T) {
+	line := func(letter string) string { return "k:" + strings.Repeat(letter, 43) + "=\n" }
+	parse := func(text string) *Keyring {
+		ring, err := ParseKeyring([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ring
+	}
+	first, second, both := parse(line("A")), parse(line("E")), parse(line("A")+line("E")+line("A"))
+	if !both.Includes(second) || first.Includes(both) || len(both.Fingerprints()) != 2 {
+		t.Errorf("the keyring has %v", both.Fingerprints())
+	}
+	for writer, reader := range map[*Keyring]*Keyring{first: both, second: both, both: first} {
+		key := NewDataKey()
+		wrapped, id := writer.Wrap(key)
+		if got, err := reader.Unwrap(id, wrapped); err != nil || got != key {
+			t.Errorf("%v cannot read what %v has written: %v", reader.Fingerprints(), writer.Fingerprints(), err)
+		}
+	}
 }

@@ -46,7 +46,8 @@ type Vault struct {
 	base *url.URL
 	http *http.Client
 
-	checksums sync.Map // the last checksum that was seen, by the name of the key
+	// checksums has the name of each key with which Vault has encrypted, and the last checksum that was seen.
+	checksums sync.Map
 }
 
 // vaultTimeout limits a call, because a PUT waits for it.
@@ -95,6 +96,7 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key D
 		if w.Ciphertext, err = v.encrypt(ctx, w.KeyID, encryptionContext, key); err != nil {
 			return w, err
 		}
+		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "")
 		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil || w.KeyChecksum == before {
 			return w, err
 		}
@@ -102,6 +104,21 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key D
 		v.checksums.Store(VaultKeyName(w.KeyID), before)
 	}
 	return w, fmt.Errorf("sse: the key %q keeps changing in Vault", w.KeyID)
+}
+
+// NeedsOperator reports whether Wrap has failed for a reason that no client can cause. Clients may name keys that do
+// not exist or are forbidden, but a refusal of the default key, or of a key that has worked, points to the token.
+func (v *Vault) NeedsOperator(keyID string, err error) bool {
+	name := VaultKeyName(keyID)
+	_, hasWorked := v.checksums.Load(name)
+	isDefault := name != "" && name == VaultKeyName(v.cfg.Key)
+	switch {
+	case errors.Is(err, ErrKMSKey):
+		return isDefault
+	case errors.Is(err, ErrKMSDenied):
+		return isDefault || hasWorked
+	}
+	return err != nil
 }
 
 // resultPrefix begins Vault's ciphertexts and HMACs. Reads recognise Vault's keys by this prefix.
