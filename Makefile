@@ -26,8 +26,8 @@ PROCESSES = $(filter-out %/integration/sim %/integration/conformance,$(shell go 
 # These have no code but their tests, which check files: see the targets rules and analysis.
 CHECKS := $(MODULE)/internal/coderules $(MODULE)/release
 # All others are unit tests. The slowest start first, so that none is left alone at the end.
-SLOWEST := $(addprefix $(MODULE)/,integration/sim s3g s3g/replication s3g/migrate/s3import s3g/minio/admin \
-  om om/raftnode s3g/frontend/withstore datanode/store om/state client standalone)
+SLOWEST := $(addprefix $(MODULE)/,integration/sim standalone s3g s3g/replication s3g/migrate/s3import \
+  s3g/minio/admin datanode om om/raftnode s3g/frontend/withstore datanode/store om/state client)
 UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list ./...))
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.
@@ -37,10 +37,15 @@ UNIT_TESTS = $(UNIT_FLAGS) $(UNIT)
 # Without CI=true, these are the only integration tests. The tag nosdk leaves out the few files that import the
 # S3 client of AWS's SDK, which takes long to compile.
 QUICK_TESTS = -short -tags nosdk $(UNIT_FLAGS) ./integration/smoke ./integration/faults $(UNIT)
+# Tests that start one store after the other then keep their freed memory, which saves half of their page faults.
+KEEP_PAGES := GODEBUG=madvdontneed=0
 # These packages have tests that try fewer cases under the race detector, or none. CI runs them both ways, and the
 # other unit tests only under the race detector.
 RACE_AWARE_FILES = $(shell git grep -lE 'testenv\.(Cases|WithoutRace|Race)|go:build.*race' -- '*.go')
-BOTH_WAYS = $(filter $(patsubst %/,$(MODULE)/%,$(dir $(RACE_AWARE_FILES))),$(UNIT))
+BOTH_WAYS = $(filter $(SEQUENTIAL) $(patsubst %/,$(MODULE)/%,$(dir $(RACE_AWARE_FILES))),$(UNIT))
+# The state machine and its tests start no goroutines, so the race detector would only slow them down.
+SEQUENTIAL := $(MODULE)/om/state
+RACE_TESTS = -race $(UNIT_FLAGS) $(filter-out $(SEQUENTIAL),$(UNIT))
 PROCESS_TESTS = -vet=off -timeout 30m -p 1 -parallel 3 $(PROCESSES)
 # These define the bytes on disks and in backups.
 FORMATS := ./internal/crc32c ./internal/ombackup ./client/stripe ./datanode/store/format ./om/table ./s3g/encryption/sse
@@ -48,9 +53,10 @@ step = @echo "== $$(date +%T) $(1)"
 # The tests in release/ check the Helm chart and the workflows, and build Helm first.
 ANALYSIS := go build -C internal/lint -o $(CURDIR)/bin/lint . && bin/lint ./... && go test -timeout 30m ./release \
   && go test -vet=off -count=1 -run TestDarwin ./internal/coderules
-# Static programs, and one build of each package for programs, tests and lint.
+# Static programs, and one build of each package for programs, tests and lint. The linker drops debug
+# information from programs and tests, so the compiler need not write it.
 export CGO_ENABLED := 0
-export GOFLAGS += -trimpath
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 FUZZTIME ?= 10s
 BENCHTIME ?= 100ms
 RUNS ?= 60
@@ -131,12 +137,12 @@ logs: ## follow the logs
 test: rules ## unit tests, the simulation, the real servers; CI=true adds slow tests, clients, race detector and linters
 ifneq ($(CI),true)
 	$(call step,unit tests; the simulation; the real servers)
-	@go test $(QUICK_TESTS)
+	@$(KEEP_PAGES) go test $(QUICK_TESTS)
 else
 	$(call step,unit tests that do less under the race detector)
 	@$(GOTESTSUM) -- $(UNIT_FLAGS) $(BOTH_WAYS)
 	$(call step,race detector)
-	@CGO_ENABLED=1 $(GOTESTSUM) -- -race $(UNIT_TESTS)
+	@CGO_ENABLED=1 $(GOTESTSUM) -- $(RACE_TESTS)
 	$(call step,integration; the analysis uses the time in which it waits)
 	@mkdir -p bin
 	@nice -n 19 sh -c '$(ANALYSIS)' >bin/analysis.log 2>&1 & analysis=$$!; \
@@ -152,7 +158,7 @@ unit: ## unit tests and the simulation
 	@$(GOTESTSUM) -- $(UNIT_TESTS)
 
 race: ## the same under the race detector, which needs a C compiler
-	@CGO_ENABLED=1 $(GOTESTSUM) -- -race $(UNIT_TESTS)
+	@CGO_ENABLED=1 $(GOTESTSUM) -- $(RACE_TESTS)
 
 integration: ## real binaries, real clients, containers
 	@$(GOTESTSUM) --format standard-verbose -- $(PROCESS_TESTS)

@@ -148,6 +148,7 @@ func (w *stripeWorld) fail(faults map[int]fault) {
 
 // TestStripesAroundEveryBoundary reads whole objects and ranges with one shard lost and another damaged.
 func TestStripesAroundEveryBoundary(t *testing.T) {
+	testenv.WithoutRace(t)
 	all, rng := testBytes(7*mib, 1), rand.New(rand.NewPCG(1, 1))
 	inStripeWorld(t, 5, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		for _, boundary := range []int{ompb.SmallBlock, usualUnit, 3 * usualUnit, mib, 3 * mib, 6 * mib} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -137,6 +138,7 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 
 // The only om has nothing but this backup to recover from.
 func TestCheckReplacesADamagedMetadataBackup(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	copies := filepath.Join(dir, "datanode-1", "om-backup")

@@ -208,6 +208,7 @@ func TestTablesLeaveAFullDisk(t *testing.T) {
 }
 
 func TestAFullStoreLosesItsTables(t *testing.T) {
+	testenv.Slow(t)
 	m := newMachine(t, 4, func(o *Options) {
 		for i, dir := range o.DataDirs {
 			if err := os.Mkdir(dir, 0o750); err != nil {

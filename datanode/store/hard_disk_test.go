@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -154,6 +155,8 @@ var rebuildSeconds = flag.Int("rebuild.seconds", 1, "for which TestHardDiskIsReb
 
 // A rebuild copies two containers from one hard disk to another, four blocks of each at a time, as a datanode does.
 func TestHardDiskIsRebuilt(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const containers, blocks = 2, 4
 		mibs := 8 * (*rebuildSeconds + 2)

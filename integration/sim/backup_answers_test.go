@@ -46,6 +46,7 @@ func TestResumeNoticesASlowRound(t *testing.T) {
 }
 
 func TestIdleStoreNoticesMissingBackupFiles(t *testing.T) {
+	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for name, folder := range map[string]string{"everything": "", "a pack": "packs/", "the base": "points/"} {
 		t.Run(name, func(t *testing.T) {

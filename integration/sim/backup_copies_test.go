@@ -141,6 +141,8 @@ func (o onRequest) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // TestBucketIsPutBack removes the newest files from the bucket, as its return to a snapshot does.
 func TestBucketIsPutBack(t *testing.T) {
+	testenv.Slow(t)
+	testenv.WithoutRace(t)
 	for _, when := range []string{"between rounds", "during a round", "before the first point of a new start"} {
 		t.Run(when, func(t *testing.T) {
 			var call atomic.Pointer[func(*http.Request)]
@@ -367,6 +369,7 @@ func TestHeadersOfFilesAreIgnored(t *testing.T) {
 
 // The store still runs with the old password, and must not take the new key files for damaged ones.
 func TestPasswordIsChanged(t *testing.T) {
+	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for _, locks := range []bool{false, true} {
 		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
@@ -34,6 +35,7 @@ func (s *site) wantVerdict(want string) {
 }
 
 func TestVerifyAcceptsTrueCopies(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	stores := map[string]func(testing.TB) *site{"MinIO": realMinIO, "ozone": func(t testing.TB) *site { return ozone(t) }}
 	for name, start := range stores {

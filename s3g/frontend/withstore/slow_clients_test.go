@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -168,6 +169,7 @@ func TestRefusedBodyIsNotAwaited(t *testing.T) {
 // Clients that send headers or bodies very slowly are disconnected, and other clients are served
 // meanwhile.
 func TestSlowLoris(t *testing.T) {
+	testenv.Slow(t)
 	s := listening(t, func(c *s3g.Config) {
 		c.ReadHeaderTimeout, c.StallTimeout = 2*time.Second, 2*time.Second
 	})
