@@ -122,7 +122,8 @@ func (g gauges) redundancy() {
 	g.ofLeader("unhealthy_replicas", "Damaged replicas and shards on living datanodes (leader).", nil,
 		func(t *leaderState) int { return t.repair.UnhealthyReplicas() })
 	g.ofLeader("missing_objects",
-		"Objects with a block that no reachable datanode has, at most 100,000 are counted (leader).",
+		"Objects, past versions and parts with a block that no reachable datanode has; "+
+			"counting stops at 100,000 objects (leader).",
 		nil, func(t *leaderState) int { return t.repair.MissingObjectCount() })
 	g.ofLeader("unknown_containers",
 		"Containers that datanodes report and the metadata server does not know (leader).", nil,

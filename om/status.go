@@ -82,16 +82,11 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.repair.MissingObjectCount() > 0 {
-		resp, err := t.repair.MissingObjects(ctx, &ompb.ListMissingObjects{Limit: shownMissing})
-		if err != nil {
-			return nil, err
-		}
-		missing := resp.GetMissingObjects()
-		for _, o := range missing.GetObjects() {
-			f.Missing = append(f.Missing, "/"+bucketname.PathVolume(o.Volume, o.S3)+"/"+o.Bucket+"/"+o.Key)
-		}
-		f.MoreMissing = len(missing.GetNext()) > 0
+	if f.Missing, f.MoreMissing, err = t.missingPaths(ctx, false); err != nil {
+		return nil, err
+	}
+	if f.MissingPast, _, err = t.missingPaths(ctx, true); err != nil {
+		return nil, err
 	}
 	response := status.Assess(f)
 	room := s.roomFor(t, nil)
@@ -100,6 +95,19 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes
 	return response, nil
+}
+
+// missingPaths names the first objects that cannot be read. If past is set, it names past versions and parts instead.
+func (t *leaderState) missingPaths(ctx context.Context, past bool) (paths []string, more bool, _ error) {
+	if t.repair.MissingObjectCount() == 0 {
+		return nil, false, nil
+	}
+	resp, err := t.repair.MissingObjects(ctx, &ompb.ListMissingObjects{Limit: shownMissing, Past: past})
+	missing := resp.GetMissingObjects()
+	for _, o := range missing.GetObjects() {
+		paths = append(paths, "/"+bucketname.PathVolume(o.Volume, o.S3)+"/"+o.Bucket+"/"+o.Key)
+	}
+	return paths, len(missing.GetNext()) > 0, err
 }
 
 // getStatus answers GetStatus. A request for only the free space skips the expensive census, because

@@ -101,6 +101,17 @@ func TestDatanodesRestoredFromOlderCopies(t *testing.T) {
 	if all := fmt.Sprint(named); !strings.Contains(all, "/bucket/44") || strings.Contains(all, "/bucket/04") {
 		t.Errorf("the check names %s", all)
 	}
+
+	for _, key := range lost {
+		do(t, http.MethodDelete, c.Endpoint()+"/bucket/"+key, nil)
+	}
+	restart(func() {}) // the new leader counts the missing objects at once
+	await(t, "the status names the lost history", func(ctx context.Context) (any, bool) {
+		status, err := c.Client().Status(ctx)
+		return status.Problems, err == nil && slices.ContainsFunc(status.Problems, func(p client.Problem) bool {
+			return p.Kind == "history-unreadable" && strings.Contains(fmt.Sprint(p.Items), "/bucket/07")
+		})
+	})
 }
 
 // replicaBlocks returns the blocks that each datanode has.

@@ -135,6 +135,8 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 	switch {
 	case c.Lacks && n.MissingObjectCount() > 0:
 		return safety.Gone
+	case c.Lacks: // the objects have not been counted yet, or have just been purged
+		return safety.Unconfirmed
 	case r.Report == nil && r.Node.Known && c.Info.State == dnpb.ContainerState_CLOSED:
 		return safety.Gone
 	case r.Report == nil: // the first block may have been written after the report

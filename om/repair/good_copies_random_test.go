@@ -96,7 +96,6 @@ func (d *disk) reportIfIncomplete() {
 }
 
 func (c *cluster) compareGoodCopies() {
-	c.repl.missing.objects.Store(1) // an object needs every block
 	for _, counted := range c.copies()[0].Copies {
 		r := c.disk(counted.Server).replicas[1]
 		if counted.Condition == safety.Good && (r == nil || r.blocks != twelveBlocks) {

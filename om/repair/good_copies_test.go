@@ -134,3 +134,18 @@ func TestRebuildWaitsForBadBlocks(t *testing.T) {
 	}
 	c.until("the block is repaired", rebuilt)
 }
+
+func TestCopiesCountAgainSoonAfterALostBlockIsPurged(t *testing.T) {
+	c := cleanReplicas(t)
+	for i := range 3 {
+		c.member(1, i).replicas[1].blocks &^= 2
+	}
+	c.repl.ReportIncomplete(1)
+	if c.pass(time.Minute); c.goodCopies() != 0 {
+		t.Errorf("a block is lost, but the count is %v", c.copies())
+	}
+	c.free(1, 2)
+	if c.pass(5 * time.Minute); c.goodCopies() != 3 {
+		t.Errorf("nothing needs the block, but the count is %v", c.copies())
+	}
+}

@@ -335,7 +335,7 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	last, version := m.missing.logged, m.missing.version()
 	containers := m.Status().ByHealth[string(evaluation.Missing)]
 	if version == last.version && containers == last.containers &&
-		(len(last.objects) == 0 || m.now().Sub(last.at) < missingInterval) {
+		(m.MissingObjectCount() == 0 || m.now().Sub(last.at) < missingInterval) {
 		return nil
 	}
 	missing, err := m.findMissing()
@@ -343,6 +343,10 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 		return err
 	}
 	list, err := m.missingObjects(ctx, missing, false, nil, maxMissingCounted)
+	if err != nil {
+		return err
+	}
+	past, err := m.missingObjects(ctx, missing, true, nil, maxMissingCounted)
 	if err != nil {
 		return err
 	}
@@ -363,6 +367,6 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 			Msg("more objects cannot be read; see ozone admin container report")
 	}
 	m.missing.logged = loggedMissing{m.now(), version, found, containers}
-	m.missing.objects.Store(int64(len(found)))
+	m.missing.objects.Store(int64(len(found) + len(past.Objects)))
 	return nil
 }

@@ -269,5 +269,5 @@ func describeReplica(x evaluation.Replica) *ompb.ReplicaInfo {
 	}
 }
 
-// MissingObjectCount returns how many objects were missing when they were last counted.
+// MissingObjectCount returns how many objects, past versions and parts were missing when they were last counted.
 func (m *Manager) MissingObjectCount() int { return int(m.missing.objects.Load()) }

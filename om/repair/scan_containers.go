@@ -146,7 +146,7 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	}
 	due := last.late[id] || (!last.made.IsZero() && begins(id, last.made, a.made, s.cfg.CheckInterval))
 	if c.Lacks && !last.made.IsZero() { // the objects with missing blocks may have been deleted
-		due = due || begins(id, last.made, a.made, time.Hour)
+		due = due || begins(id, last.made, a.made, s.lostBlocksInterval())
 	}
 	if v.Health != evaluation.Healthy || len(v.Actions) > 0 {
 		if due {
@@ -172,4 +172,13 @@ func nextInterval(container uint64, at time.Time, interval time.Duration) int64 
 	_, _ = h.Write(table.U64(container)) // never fails
 	shift := int64(h.Sum64() % uint64(interval))
 	return ((at.UnixNano()+shift)/int64(interval)+1)*int64(interval) - shift
+}
+
+// lostBlocksInterval returns how often a container with missing blocks is checked. Its copies do not count until a
+// check succeeds, which is possible as soon as nothing needs the blocks any more.
+func (s *survey) lostBlocksInterval() time.Duration {
+	if s.MissingObjectCount() == 0 {
+		return time.Minute
+	}
+	return time.Hour
 }

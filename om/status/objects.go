@@ -31,16 +31,29 @@ func missingObjects(f *Facts) *ompb.Problem {
 		"No reachable "+f.holder()+" has all of their data.", advice, f.Missing)
 }
 
+func missingPastVersions(f *Facts) *ompb.Problem {
+	if len(f.MissingPast) == 0 {
+		return nil
+	}
+	return problem("history-unreadable", ompb.Problem_ERROR,
+		"Data in the undo history, in snapshots or in unfinished uploads cannot be read",
+		"No reachable "+f.holder()+" has these data, so an undo cannot bring them back.",
+		"If a "+f.holder()+` is missing, bring it back. If the data are lost for good, drop them with `+
+			`"ozone sh bucket purge-history BUCKET --prefix KEY --snapshots", or abort the uploads. `+
+			`"ozone admin container report" lists all of them.`, f.MissingPast)
+}
+
+// namesLostData reports whether another problem already names what cannot be read.
+func (f *Facts) namesLostData() bool { return len(f.Missing)+len(f.MissingPast) > 0 }
+
 func lostContainers(f *Facts) *ompb.Problem {
 	n := f.Containers[string(evaluation.Missing)] + f.Containers[string(evaluation.Unhealthy)]
-	if !f.Judged || n == 0 || len(f.Missing) > 0 {
+	if !f.Judged || n == 0 || f.namesLostData() {
 		return nil
 	}
 	return ofContainers("containers-lost", ompb.Problem_ERROR, n, "container", "without a good copy",
 		"The objects in them may be unreadable.",
-		f.bringBack()+" \"ozone admin container report\" shows which containers are affected. "+
-			"If the disks are lost and no object is listed, only soft-deleted objects need them: "+
-			"\"ozone sh bucket purge-history\" drops those.")
+		f.bringBack()+" \"ozone admin container report\" shows which containers are affected.")
 }
 
 func contradictedBlocks(f *Facts) *ompb.Problem {

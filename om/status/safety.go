@@ -5,7 +5,7 @@ import "github.com/mini-ozone/mini-ozone/proto/ompb"
 // unreadableContainers does not wait until datanodes are dead, as the lists of lost objects and containers do.
 func unreadableContainers(f *Facts) *ompb.Problem {
 	n := f.Safety.GetUnreadableContainers()
-	if n == 0 || len(f.Missing) > 0 || lostContainers(f) != nil {
+	if n == 0 || f.namesLostData() || lostContainers(f) != nil {
 		return nil
 	}
 	return ofContainers("containers-unreachable", ompb.Problem_ERROR, n, "container", "out of reach",

@@ -34,7 +34,8 @@ type Facts struct {
 	Judged      bool     // enough datanodes have reported to judge containers
 	Missing     []string // objects that cannot be read, the first ones
 	MoreMissing bool
-	Stored      uint64 // bytes of all objects
+	MissingPast []string // the first past versions and parts of uploads that cannot be read
+	Stored      uint64   // bytes of all objects
 	Objects     uint64
 	OMFull      bool   // the leader's disk is full, so it refuses to store more
 	Clock       string // what is wrong with the leader's clock
@@ -92,7 +93,8 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	}
 	for _, check := range []check{
 		restoring, paused,
-		missingObjects, lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
+		missingObjects, missingPastVersions,
+		lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
 		symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks, underReplicated,
 		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
