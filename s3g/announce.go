@@ -21,12 +21,12 @@ type Announcer struct {
 	Keys  encryption.MasterKeys
 	Self  client.Announcement // Run adds what concerns the keys
 
-	keyProblems func() []client.Problem // may be nil
+	encryption *encryption.Service // knows the problems of the keys; may be nil
 }
 
 func (s *Server) announcer() Announcer {
 	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read()}
-	return Announcer{s.store, s.cfg.MasterKeys, self, s.encryptionProblems}
+	return Announcer{s.store, s.cfg.MasterKeys, self, s.gateway.encryption}
 }
 
 // Run announces the gateway regularly until ctx ends.
@@ -51,7 +51,10 @@ func (a Announcer) Run(ctx context.Context) {
 func (a Announcer) send(ctx context.Context, announcement client.Announcement) client.KeyTrial {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	announcement.HasKeyProblem = a.keyProblems != nil && len(a.keyProblems()) > 0
+	if a.encryption != nil {
+		announcement.KeysFail = len(a.encryption.MissingKeys()) > 0
+		announcement.KeyFileChanged = a.encryption.FileLacksKeys()
+	}
 	trial, _ := a.Store.AnnounceGateway(ctx, announcement)
 	return trial
 }

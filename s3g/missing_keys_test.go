@@ -2,6 +2,7 @@ package s3g_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -125,6 +126,19 @@ func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
 	}
 }
 
+func TestIdleGatewayNoticesAFailingVault(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	store, cfg := ozonetest.Start(t), ssetest.Vault(t, false, "main")
+	cfg.Key = "main"
+	vault, err := sse.NewVault(cfg)
+	if err := errors.Join(err, os.WriteFile(cfg.TokenFile, []byte("expired"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	gatewayWithKeys(t, store, encryption.MasterKeys{KMS: vault})
+	awaitProblem(t, store, "encryption-keys-missing", true)
+}
+
 func TestLostKeyIsForgottenWithItsLastObject(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -160,7 +174,7 @@ func TestStatusReportsALostKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitProblem(t, store, "encryption-key-file-changed", true)
-	awaitStopAnswer(t, store, other, "have a problem with their encryption keys")
+	awaitStopAnswer(t, store, other, "would lose an encryption key")
 }
 
 // awaitProblem waits until the status has a kind of problem, or no longer has it.

@@ -125,27 +125,26 @@ func (c *Census) AddGateways(gateways []Server) {
 	}
 	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
 	c.Services = append(c.Services, decryptionServices(gateways)...)
-	if service, needed := workingKeysService(gateways); needed {
-		c.Services = append(c.Services, service)
-	}
+	c.keepOneWithout(gateways, (*ompb.AnnounceGateway).GetKeysFail, "cannot use an encryption key")
+	c.keepOneWithout(gateways, (*ompb.AnnounceGateway).GetKeyFileChanged, "would lose an encryption key at a restart")
 }
 
-// workingKeysService keeps the last gateway whose encryption keys have no problem. If all gateways have such a problem,
-// the service is not needed, so that they can be restarted with the right keys.
-func workingKeysService(gateways []Server) (service Service, needed bool) {
-	service = Service{Group: Group{Need: 1},
-		Outage: `All other gateways have a problem with their encryption keys, which "ozone admin status" shows.`}
-	problem := false
+// keepOneWithout adds a service that needs one of the gateways that do not have a problem. If all gateways have the
+// problem, no service is added, so that they can be restarted with the right keys.
+func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.AnnounceGateway) bool, problem string) {
+	service, affected := Service{Group: Group{Need: 1}, Outage: "The other gateways " + problem + "."}, false
 	for _, s := range gateways {
 		switch {
 		case s.Condition == Gone:
-		case s.Announced.GetHasKeyProblem():
-			problem = true
+		case hasProblem(s.Announced):
+			affected = true
 		default:
 			service.Copies = append(service.Copies, Copy{s.ID, Good})
 		}
 	}
-	return service, problem && len(service.Copies) > 0
+	if affected && len(service.Copies) > 0 {
+		c.Services = append(c.Services, service)
+	}
 }
 
 // decryptionServices returns a service for each key with which one running gateway encrypts, and which another lacks.

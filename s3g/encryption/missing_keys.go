@@ -10,11 +10,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
 const (
 	maxFailedKeys = 10
 	lookEvery     = 2 * time.Second
+	tryVaultEvery = time.Minute
 	// searchRest is the pause after a search for objects that need a key, as a multiple of the duration of the search.
 	searchRest = 200
 )
@@ -25,6 +27,8 @@ type failedKeys struct {
 	mu   sync.Mutex
 	byID map[string]client.DataKey // by the id and the checksum of the encryption key
 }
+
+func isFailedWrite(entry client.DataKey) bool { return entry.InVault && entry.Wrapped == nil }
 
 func (f *failedKeys) add(key client.DataKey) {
 	f.mu.Lock()
@@ -59,9 +63,19 @@ func (k *Service) MissingKeys() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// RetryMissingKeys tries the MissingKeys regularly until ctx ends, and forgets those that work again, for example
+// Watch keeps MissingKeys and FileLacksKeys current until ctx ends.
+func (k *Service) Watch(ctx context.Context) {
+	var watchers sync.WaitGroup
+	watchers.Go(func() { k.retryMissingKeys(ctx) })
+	watchers.Go(func() { k.watchVault(ctx) })
+	watchers.Go(func() { k.forgetUnneededKeys(ctx) })
+	watchers.Go(func() { k.watchKeyFile(ctx) })
+	watchers.Wait()
+}
+
+// retryMissingKeys tries the MissingKeys regularly until ctx ends, and forgets those that work again, for example
 // after Vault was unsealed.
-func (k *Service) RetryMissingKeys(ctx context.Context) {
+func (k *Service) retryMissingKeys(ctx context.Context) {
 	for range ticks.Every(ctx, lookEvery) {
 		for id, key := range k.failed.all() {
 			if k.worksAgain(ctx, key) {
@@ -72,22 +86,30 @@ func (k *Service) RetryMissingKeys(ctx context.Context) {
 }
 
 func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
-	if key.InVault && key.Wrapped == nil {
+	if isFailedWrite(key) {
 		_, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
 		return !k.cfg.KMS.NeedsOperator(key.KeyID, err)
 	}
 	return k.cfg.Try(ctx, key) == nil
 }
 
-// ForgetUnneededKeys forgets the MissingKeys whose objects have been deleted and purged. It runs until ctx ends.
-func (k *Service) ForgetUnneededKeys(ctx context.Context) {
+// watchVault encrypts with Vault's default key until ctx ends, so that an idle gateway also notices a failure.
+func (k *Service) watchVault(ctx context.Context) {
+	for running := k.cfg.KMS != nil; running; running = ticks.Sleep(ctx, tryVaultEvery) {
+		_, _ = k.Wrap(ctx, sse.NewDataKey(), Spec{Algorithm: request.AlgorithmKMS}) // Wrap records a failure
+	}
+}
+
+// forgetUnneededKeys forgets the MissingKeys whose objects have been deleted and purged. It runs until ctx ends.
+func (k *Service) forgetUnneededKeys(ctx context.Context) {
 	for pause := lookEvery; ticks.Sleep(ctx, pause); {
 		began := time.Now()
 		for id, key := range k.failed.all() {
-			if key.Wrapped == nil {
-				continue
-			}
-			if needed, err := k.store.NeedsEncryptionKey(ctx, key); err == nil && !needed {
+			switch needed, err := k.store.NeedsEncryptionKey(ctx, key); {
+			case err != nil || needed:
+			case isFailedWrite(key): // the entry stays if Vault as a whole is failing
+				k.cfg.KMS.Forget(key.KeyID)
+			default:
 				k.failed.remove(id)
 			}
 		}
@@ -98,8 +120,8 @@ func (k *Service) ForgetUnneededKeys(ctx context.Context) {
 // FileLacksKeys reports whether a restart would lose a key, because ClusterKeysFile is unreadable or has changed.
 func (k *Service) FileLacksKeys() bool { return k.fileLacksKeys.Load() }
 
-// WatchKeyFile keeps FileLacksKeys current until ctx ends. It then abandons a read that hangs.
-func (k *Service) WatchKeyFile(ctx context.Context) {
+// watchKeyFile keeps FileLacksKeys current until ctx ends. It then abandons a read that hangs.
+func (k *Service) watchKeyFile(ctx context.Context) {
 	for k.cfg.ClusterKeysFile != "" && ticks.Sleep(ctx, lookEvery) {
 		lacks := make(chan bool, 1)
 		go func() {
