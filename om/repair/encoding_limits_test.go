@@ -76,6 +76,9 @@ func TestRestoredObjectsThatShardsLack(t *testing.T) {
 func TestAContainerWithALostBlockIsNotEncoded(t *testing.T) {
 	c := newCluster(t, "abcd", 1)
 	c.repl.missing.note(c.write("THREE"), nil, []uint64{5})
+	for i := range 3 {
+		c.member(1, i).replicas[1].blocks &^= 1 << 5
+	}
 	c.log[1].Fenced = true
 	c.setScheme(rs22)
 	if c.pass(10 * time.Minute); c.given["write_shard"] > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
