@@ -102,7 +102,7 @@ type Announcement struct {
 	IP              string // see ompb.AnnounceGateway
 	Machine, BootID string
 	HasVault        bool
-	KeysFail        bool     // see ompb.AnnounceGateway
+	FailingKeys     []string // see ompb.AnnounceGateway
 	KeyFileChanged  bool     // likewise
 	Keys            []string // the fingerprints of its keys of server-side encryption
 
@@ -119,8 +119,8 @@ type KeyTrial struct {
 // AnnounceGateway tells om that a gateway takes requests. A later announcement must answer the returned trial.
 func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial, error) {
 	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
-		Ip: a.IP, HasVault: a.HasVault, KeysFail: a.KeysFail, KeyFileChanged: a.KeyFileChanged, EncryptionKeys: a.Keys,
-		Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
+		Ip: a.IP, HasVault: a.HasVault, FailingKeys: a.FailingKeys, KeyFileChanged: a.KeyFileChanged,
+		EncryptionKeys: a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
 	resp, err := c.submit(ctx, ompb.New(op))
 	trial := KeyTrial{ID: resp.GetKeyTrial().GetId()}
 	for _, key := range resp.GetKeyTrial().GetKeys() {

@@ -45,11 +45,11 @@ func (c *Client) EachDataKey(ctx context.Context, after uint64,
 }
 
 // NeedsEncryptionKey reports whether any object, past version or upload needs the encryption key that has wrapped a
-// data key. Without a checksum, every key with the id counts. The call may read the rows of all objects.
+// data key. The call may read the rows of all objects.
 func (c *Client) NeedsEncryptionKey(ctx context.Context, of DataKey) (bool, error) {
 	found := errors.New("found")
 	_, err := c.EachDataKey(ctx, 0, func(key *ompb.DataKey) error {
-		if key.KeyId == of.KeyID && (of.KeyChecksum == "" || key.KeyChecksum == of.KeyChecksum) {
+		if key.KeyId == of.KeyID && key.KeyChecksum == of.KeyChecksum {
 			return found
 		}
 		return nil

@@ -52,7 +52,7 @@ func (a Announcer) send(ctx context.Context, announcement client.Announcement) c
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if a.encryption != nil {
-		announcement.KeysFail = len(a.encryption.MissingKeys()) > 0
+		announcement.FailingKeys = a.encryption.MissingKeys()
 		announcement.KeyFileChanged = a.encryption.FileLacksKeys()
 	}
 	trial, _ := a.Store.AnnounceGateway(ctx, announcement)

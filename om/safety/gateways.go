@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -125,8 +126,20 @@ func (c *Census) AddGateways(gateways []Server) {
 	}
 	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
 	c.Services = append(c.Services, decryptionServices(gateways)...)
-	c.keepOneWithout(gateways, (*ompb.AnnounceGateway).GetKeysFail, "cannot use an encryption key")
+	for _, id := range failingKeys(gateways) {
+		fails := func(a *ompb.AnnounceGateway) bool { return slices.Contains(a.GetFailingKeys(), id) }
+		c.keepOneWithout(gateways, fails, "cannot use the encryption key "+strconv.Quote(id))
+	}
 	c.keepOneWithout(gateways, (*ompb.AnnounceGateway).GetKeyFileChanged, "would lose an encryption key at a restart")
+}
+
+// failingKeys returns the ids of the encryption keys that some gateway cannot use.
+func failingKeys(gateways []Server) (ids []string) {
+	for _, s := range gateways {
+		ids = append(ids, s.Announced.GetFailingKeys()...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // keepOneWithout adds a service that needs one of the gateways that do not have a problem. If all gateways have the

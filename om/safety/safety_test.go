@@ -178,6 +178,20 @@ func TestGatewaysThatAreNeeded(t *testing.T) {
 	}
 }
 
+func TestLastGatewayThatCanUseAKeyIsNeeded(t *testing.T) {
+	var g Gateways
+	g.Announce(&ompb.AnnounceGateway{Name: "a:1", FailingKeys: []string{"lost"}})
+	g.Announce(&ompb.AnnounceGateway{Name: "b:1", FailingKeys: []string{"lost", "main"}})
+	c := threeMachines()
+	gateways, _ := g.since(time.Time{})
+	c.AddGateways(gateways)
+	for name, want := range map[string]bool{"a:1": false, "b:1": true} {
+		if answer, err := c.MayStop([]string{name}); err != nil || answer.Ok != want {
+			t.Errorf("%s: %v, %v", name, answer, err)
+		}
+	}
+}
+
 func TestGatewaysWithTheSamePortOnOneHostAreToldApart(t *testing.T) {
 	var g Gateways
 	g.Announce(&ompb.AnnounceGateway{Name: "a:1", Ip: "10.0.0.1"})

@@ -37,14 +37,19 @@ func missingPastVersions(f *Facts) *ompb.Problem {
 	}
 	return problem("history-unreadable", ompb.Problem_ERROR,
 		"Data in the undo history, in snapshots or in unfinished uploads cannot be read",
-		"No reachable "+f.holder()+" has these data, so an undo cannot bring them back.",
-		"If a "+f.holder()+` is missing, bring it back. If the data are lost for good, drop them with `+
-			`"ozone sh bucket purge-history BUCKET --prefix KEY --snapshots", or abort the uploads. `+
-			`"ozone admin container report" lists all of them.`, f.MissingPast)
+		"No reachable "+f.holder()+" has all data of an earlier version or a part of these keys. "+
+			"Their other versions may be intact.",
+		"If a "+f.holder()+" is missing, bring it back. Otherwise this message ends when the lost versions leave "+
+			"the undo window and the snapshots, or their uploads are aborted. A purge ends it sooner, but also "+
+			"erases all intact history under the prefix: read docs/check.md first. "+
+			`"ozone admin container report" lists all affected keys.`, f.MissingPast)
 }
 
-// namesLostData reports whether another problem already names what cannot be read.
-func (f *Facts) namesLostData() bool { return len(f.Missing)+len(f.MissingPast) > 0 }
+// namesLostData reports whether another problem already names what cannot be read. Lost history must not hide an
+// outage of datanodes.
+func (f *Facts) namesLostData() bool {
+	return len(f.Missing) > 0 || (len(f.MissingPast) > 0 && len(f.working()) == len(f.Datanodes))
+}
 
 func lostContainers(f *Facts) *ompb.Problem {
 	n := f.Containers[string(evaluation.Missing)] + f.Containers[string(evaluation.Unhealthy)]

@@ -344,7 +344,7 @@ type AnnounceGateway struct {
 	HasVault       bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                      // it is configured to use Vault
 	Answer         *KeyTrialAnswer        `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`                                           // to a KeyTrial in the response to an earlier announcement
 	Ip             string                 `protobuf:"bytes,8,opt,name=ip,proto3" json:"ip,omitempty"`                                                   // on which it listens; "": on all addresses, or on 127.0.0.1
-	KeysFail       bool                   `protobuf:"varint,9,opt,name=keys_fail,json=keysFail,proto3" json:"keys_fail,omitempty"`                      // it cannot use an encryption key that it needs
+	FailingKeys    []string               `protobuf:"bytes,9,rep,name=failing_keys,json=failingKeys,proto3" json:"failing_keys,omitempty"`              // the ids of encryption keys that it needs and cannot use
 	KeyFileChanged bool                   `protobuf:"varint,10,opt,name=key_file_changed,json=keyFileChanged,proto3" json:"key_file_changed,omitempty"` // a restart would lose an encryption key
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -436,11 +436,11 @@ func (x *AnnounceGateway) GetIp() string {
 	return ""
 }
 
-func (x *AnnounceGateway) GetKeysFail() bool {
+func (x *AnnounceGateway) GetFailingKeys() []string {
 	if x != nil {
-		return x.KeysFail
+		return x.FailingKeys
 	}
-	return false
+	return nil
 }
 
 func (x *AnnounceGateway) GetKeyFileChanged() bool {
@@ -543,7 +543,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"neighbours\x12\x18\n" +
 	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
 	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
-	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xcc\x02\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xd2\x02\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
@@ -552,8 +552,8 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\x0fencryption_keys\x18\x05 \x03(\tR\x0eencryptionKeys\x12\x1b\n" +
 	"\thas_vault\x18\x06 \x01(\bR\bhasVault\x120\n" +
 	"\x06answer\x18\a \x01(\v2\x18.ozone.om.KeyTrialAnswerR\x06answer\x12\x0e\n" +
-	"\x02ip\x18\b \x01(\tR\x02ip\x12\x1b\n" +
-	"\tkeys_fail\x18\t \x01(\bR\bkeysFail\x12(\n" +
+	"\x02ip\x18\b \x01(\tR\x02ip\x12!\n" +
+	"\ffailing_keys\x18\t \x03(\tR\vfailingKeys\x12(\n" +
 	"\x10key_file_changed\x18\n" +
 	" \x01(\bR\x0ekeyFileChanged\"Y\n" +
 	"\x05Place\x12\x1a\n" +

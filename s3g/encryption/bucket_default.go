@@ -18,7 +18,8 @@ func DefaultEncryption(b client.Bucket) Spec {
 	if b.Encryption == nil {
 		return Spec{}
 	}
-	return Spec{Algorithm: b.Encryption.Algorithm, KeyID: b.Encryption.KeyID, bucketKey: b.Encryption.BucketKey}
+	return Spec{Algorithm: b.Encryption.Algorithm, KeyID: b.Encryption.KeyID, bucketKey: b.Encryption.BucketKey,
+		isDefault: true}
 }
 
 // CheckDefault checks a configuration. It must have one rule, with an encryption that this

@@ -116,7 +116,7 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 			var wrapped sse.VaultWrapped
 			wrapped, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
 			e.WrappedKey, e.KeyID, e.KeyChecksum = wrapped.Ciphertext, wrapped.KeyID, wrapped.KeyChecksum
-			if k.cfg.KMS.NeedsOperator(e.KeyID, err) && ctx.Err() == nil {
+			if err != nil && ctx.Err() == nil && (w.isDefault || k.cfg.KMS.NeedsOperator(e.KeyID, err)) {
 				k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(e.KeyID), InVault: true})
 			}
 		} else {

@@ -17,6 +17,7 @@ type Spec struct {
 	KeyID     string
 	context   string // base64 of JSON
 	bucketKey bool
+	isDefault bool // of a bucket
 }
 
 // Empty reports whether nothing is to be encrypted.

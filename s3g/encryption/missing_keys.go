@@ -2,7 +2,6 @@ package encryption
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +16,8 @@ const (
 	maxFailedKeys = 10
 	lookEvery     = 2 * time.Second
 	tryVaultEvery = time.Minute
+	// failedWritesKept ends the report of a key with which nobody writes any more, for example a retired one.
+	failedWritesKept = 5 * time.Minute
 	// searchRest is the pause after a search for objects that need a key, as a multiple of the duration of the search.
 	searchRest = 200
 )
@@ -25,7 +26,12 @@ const (
 // unavailable for a new object, nothing is Wrapped in the entry.
 type failedKeys struct {
 	mu   sync.Mutex
-	byID map[string]client.DataKey // by the id and the checksum of the encryption key
+	byID map[string]failedKey // by the id and the checksum of the encryption key
+}
+
+type failedKey struct {
+	key  client.DataKey
+	last time.Time // when a request has last failed
 }
 
 func isFailedWrite(entry client.DataKey) bool { return entry.InVault && entry.Wrapped == nil }
@@ -34,11 +40,11 @@ func (f *failedKeys) add(key client.DataKey) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byID == nil {
-		f.byID = map[string]client.DataKey{}
+		f.byID = map[string]failedKey{}
 	}
 	id := key.KeyID + ":" + key.KeyChecksum
-	if _, known := f.byID[id]; !known && len(f.byID) < maxFailedKeys {
-		f.byID[id] = key
+	if _, known := f.byID[id]; known || len(f.byID) < maxFailedKeys {
+		f.byID[id] = failedKey{key, time.Now()}
 	}
 }
 
@@ -51,7 +57,15 @@ func (f *failedKeys) remove(id string) {
 func (f *failedKeys) all() map[string]client.DataKey {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return maps.Clone(f.byID)
+	keys := map[string]client.DataKey{}
+	for id, failed := range f.byID {
+		if isFailedWrite(failed.key) && time.Since(failed.last) > failedWritesKept {
+			delete(f.byID, id)
+		} else {
+			keys[id] = failed.key
+		}
+	}
+	return keys
 }
 
 // MissingKeys returns the ids of up to ten encryption keys that requests have needed and could not use.
@@ -88,7 +102,7 @@ func (k *Service) retryMissingKeys(ctx context.Context) {
 func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
 	if isFailedWrite(key) {
 		_, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
-		return !k.cfg.KMS.NeedsOperator(key.KeyID, err)
+		return err == nil
 	}
 	return k.cfg.Try(ctx, key) == nil
 }
@@ -105,11 +119,10 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 	for pause := lookEvery; ticks.Sleep(ctx, pause); {
 		began := time.Now()
 		for id, key := range k.failed.all() {
-			switch needed, err := k.store.NeedsEncryptionKey(ctx, key); {
-			case err != nil || needed:
-			case isFailedWrite(key): // the entry stays if Vault as a whole is failing
-				k.cfg.KMS.Forget(key.KeyID)
-			default:
+			if isFailedWrite(key) {
+				continue
+			}
+			if needed, err := k.store.NeedsEncryptionKey(ctx, key); err == nil && !needed {
 				k.failed.remove(id)
 			}
 		}

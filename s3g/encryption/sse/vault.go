@@ -121,9 +121,6 @@ func (v *Vault) NeedsOperator(keyID string, err error) bool {
 	return err != nil
 }
 
-// Forget makes NeedsOperator treat a key as one that has never worked, because the key may have been retired.
-func (v *Vault) Forget(keyID string) { v.checksums.Delete(VaultKeyName(keyID)) }
-
 // resultPrefix begins Vault's ciphertexts and HMACs. Reads recognise Vault's keys by this prefix.
 const resultPrefix = "vault:"
 

@@ -129,16 +129,13 @@ func TestChecksumTellsApartKeysWithTheSameName(t *testing.T) {
 }
 
 func TestOnlyTheRefusalOfAKeyInUseNeedsAnOperator(t *testing.T) {
-	cfg := ssetest.Vault(t, false, "used", "retired")
+	cfg := ssetest.Vault(t, false, "used")
 	cfg.Key = "default"
 	v := newVault(t, cfg)
-	for _, id := range []string{"used", "retired"} {
-		if _, err := v.Wrap(t.Context(), id, "", sse.DataKey{}); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := v.Wrap(t.Context(), "used", "", sse.DataKey{}); err != nil {
+		t.Fatal(err)
 	}
-	v.Forget("retired")
-	for id, want := range map[string]bool{"default": true, "alias/used": true, "retired": false, "invented": false} {
+	for id, want := range map[string]bool{"default": true, "alias/used": true, "invented": false} {
 		if got := v.NeedsOperator(id, sse.ErrKMSDenied); got != want {
 			t.Errorf("key %s: %v", id, got)
 		}
