@@ -139,6 +139,28 @@ func TestIdleGatewayNoticesAFailingVault(t *testing.T) {
 	awaitProblem(t, store, "encryption-keys-missing", true)
 }
 
+func TestDefaultKeyOfABucketIsTried(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	store := ozonetest.Start(t)
+	gateway := func(key string) string {
+		vault, err := sse.NewVault(ssetest.Vault(t, false, key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return gatewayWithKeys(t, store, encryption.MasterKeys{KMS: vault})
+	}
+	url := gateway("main") + "?encryption"
+	doc := "<ServerSideEncryptionConfiguration>" + byKMS + "</ServerSideEncryptionConfiguration>"
+	for key, want := range map[string]int{"typo": 400, "main": 200} {
+		if status, _, answer := ask(t, "PUT", url, strings.Replace(doc, "main", key, 1)); status != want {
+			t.Fatalf("the default key %s: %d %s", key, status, answer)
+		}
+	}
+	gateway("other")
+	awaitProblem(t, store, "encryption-keys-missing", true)
+}
+
 func TestLostKeyIsForgottenWithItsLastObject(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -32,7 +32,7 @@ func (s *Service) PutBucketEncryption(w http.ResponseWriter, r *request.Request,
 	if err := request.ReadXML(r, doc); err != nil {
 		return err
 	}
-	e, err := s.encryption.CheckDefault(doc)
+	e, err := s.encryption.CheckDefault(r.Context(), doc)
 	if err != nil {
 		return err
 	}

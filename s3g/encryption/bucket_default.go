@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -24,7 +25,8 @@ func DefaultEncryption(b client.Bucket) Spec {
 
 // CheckDefault checks a configuration. It must have one rule, with an encryption that this
 // gateway supports, so that later PUT requests do not fail, or with the types that it blocks.
-func (k *Service) CheckDefault(doc *s3xml.ServerSideEncryptionConfiguration) (e client.DefaultEncryption, err error) {
+func (k *Service) CheckDefault(ctx context.Context,
+	doc *s3xml.ServerSideEncryptionConfiguration) (e client.DefaultEncryption, err error) {
 	if len(doc.Rules) != 1 {
 		return e, s3err.MalformedXML
 	}
@@ -50,6 +52,10 @@ func (k *Service) CheckDefault(doc *s3xml.ServerSideEncryptionConfiguration) (e 
 		}
 		return e, k.canManage()
 	case request.AlgorithmKMS:
+		if k.cfg.KMS != nil { // as MinIO does; a default key that fails later is reported to the operator
+			_, err = k.cfg.KMS.Wrap(ctx, e.KeyID, "", sse.NewDataKey())
+			return e, kmsError(err)
+		}
 		return e, k.canKMS()
 	case request.AlgorithmDSSE:
 		return e, noDualLayer()

@@ -107,10 +107,29 @@ func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
 	return k.cfg.Try(ctx, key) == nil
 }
 
-// watchVault encrypts with Vault's default key until ctx ends, so that an idle gateway also notices a failure.
+// watchVault encrypts with each default key until ctx ends, so that an idle gateway also notices a failure.
 func (k *Service) watchVault(ctx context.Context) {
 	for running := k.cfg.KMS != nil; running; running = ticks.Sleep(ctx, tryVaultEvery) {
-		_, _ = k.Wrap(ctx, sse.NewDataKey(), Spec{Algorithm: request.AlgorithmKMS}) // Wrap records a failure
+		for _, spec := range k.defaultKeys(ctx) {
+			_, _ = k.Wrap(ctx, sse.NewDataKey(), spec) // Wrap records a failure
+		}
+	}
+}
+
+// defaultKeys returns the gateway's default key in Vault, and those of the buckets as far as om lists them.
+func (k *Service) defaultKeys(ctx context.Context) []Spec {
+	specs, seen := []Spec{{Algorithm: request.AlgorithmKMS}}, map[string]bool{}
+	for next := (client.ListBucketsOptions{Limit: 1000}); ; {
+		page, more, err := k.store.ListBuckets(ctx, next)
+		for _, b := range page {
+			if spec := DefaultEncryption(b); spec.Algorithm == request.AlgorithmKMS && !seen[spec.KeyID] {
+				specs, seen[spec.KeyID] = append(specs, spec), true
+			}
+			next.After = b.Name
+		}
+		if err != nil || !more {
+			return specs
+		}
 	}
 }
 
