@@ -496,6 +496,11 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 		"-D", "ozone.s3g.sse.key.file="+dir+"/store/sse.key")
 	p := newPhotos(admin, store.endpoint)
 	p.add(store.endpoint, 100<<10, 300<<10, 5)
+	// This policy denies everything to the trial's administrator, as a policy that demands TLS does.
+	check(t, p.client(store.endpoint).SetBucketPolicy(t.Context(), "photos", `{"Version":"2012-10-17","Statement":[
+		{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::photos/*",
+		"Condition":{"StringNotEquals":{"aws:username":"alice"}}}]}`))
+	admin.run("sh bucket update /s3v/photos --undo-window 30d")
 	admin.run("backup run --new " + dir + "/usb")
 	command := "-D " + backupPassword + " backup restore " + dir + "/usb --endpoint " + store.endpoint + " --bucket "
 	admin.refuses(command+"unknown", "in the restore point of")
@@ -508,8 +513,11 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 		t.Fatalf("while the bucket exists: %v: %s", err, out)
 	}
 	admin.run("sh bucket delete -r -y /s3v/photos")
-	if out, err := restore(); err != nil {
+	if out, err := restore(); err != nil || !bytes.Contains(out, []byte("the undo window")) {
 		t.Fatalf("%v: %s", err, out)
+	}
+	if policy, err := p.client(store.endpoint).GetBucketPolicy(t.Context(), "photos"); !strings.Contains(policy, "Deny") {
+		t.Errorf("the policy is %q: %v", policy, err)
 	}
 	p.check(store.endpoint)
 }
@@ -683,7 +691,7 @@ func TestRestoredStoreNeedsVaultIfItsObjectsDo(t *testing.T) {
 	store = startLocal(t, dir+"/new", append(from, withVault...)...)
 	admin = newOperator(t, "--om", store.om)
 	admin.run("backup wait")
-	if out, err := admin.try("admin status"); err != nil || strings.Contains(out, "passed") {
+	if out, err := admin.try("admin status"); err != nil || !strings.Contains(out, "none has passed yet") {
 		t.Errorf("only the original has passed a check: %v\n%s", err, out)
 	}
 }

@@ -28,7 +28,8 @@ A name is one of these:
   a disk              /PATH, or HOST:/PATH in a cluster
 
 The answer lists the servers that it is about. It reserves nothing, so stop them at once, and
-ask again before you stop anything else.
+ask again before you stop anything else. On one server, pull half of the disks only while the
+server runs: otherwise its next start needs "ozone admin disk recover".
 
   ozone admin ok-to-stop om2
   ozone admin ok-to-stop /mnt/disk3 /mnt/disk4

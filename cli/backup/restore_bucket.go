@@ -55,13 +55,55 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 		return err
 	}
 	defer func() { err = cmp.Or(err, trial.Close()) }()
-	if _, err := trial.Client().GetBucket(ctx, client.S3Bucket(r.bucket), ""); err != nil {
+	bucket, err := trial.Client().GetBucket(ctx, client.S3Bucket(r.bucket), "")
+	if err != nil {
 		return fmt.Errorf("%w in the restore point of %s", err, timeOf(point.Point))
 	}
+	policy, err := takePolicy(ctx, trial.Client(), bucket)
+	if err != nil {
+		return err
+	}
 	from.URL = trial.Endpoint()
-	copied, err := r.importBucket(ctx, from)
+	copied, err := r.importBucket(ctx, from, policy)
+	if left := leftBehind(bucket); err == nil && len(left) > 0 {
+		fmt.Fprintf(r.Err, "Note: the bucket also had the following, which this command does not restore:\n  %s\n",
+			strings.Join(left, "\n  "))
+	}
 	return r.Done(err, "Bucket %s has all versions of %s again; %d were copied.\n",
 		r.bucket, timeOf(point.Point), copied)
+}
+
+// takePolicy removes the policy of a bucket in the trial, and returns the policy or nil. The trial is read over HTTP on
+// loopback, which many policies deny.
+func takePolicy(ctx context.Context, trial *client.Client, b client.Bucket) ([]byte, error) {
+	if _, has := b.Documents[client.DocumentPolicy]; !has {
+		return nil, nil
+	}
+	policy, err := trial.GetBucketDocument(ctx, b.Ref(), client.DocumentPolicy, "")
+	if err == nil {
+		removal := client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy}}
+		_, err = trial.SetBucket(ctx, b.Ref(), removal, "")
+	}
+	return policy.Content, err
+}
+
+// leftBehind describes what a bucket has, and what a copy through S3 does not carry.
+func leftBehind(b client.Bucket) (left []string) {
+	add := func(has bool, format string, values ...any) {
+		if has {
+			left = append(left, fmt.Sprintf(format, values...))
+		}
+	}
+	add(b.Scheme != "", "the erasure coding scheme (%s)", b.Scheme)
+	add(b.Usage.QuotaObjects > 0, "the quota of objects (%d)", b.Usage.QuotaObjects)
+	if h := b.History; h != nil {
+		add(!h.DefaultWindow, "the undo window (%s)", h.Window)
+		add(h.Schedule != client.SnapshotSchedule{}, "the snapshot schedule (%d hourly, %d daily)",
+			h.Schedule.Hourly, h.Schedule.Daily)
+		add(h.Snapshots > 0, "the snapshots (%d)", h.Snapshots)
+		add(h.Objects > 0, "the soft-deleted objects (%d)", h.Objects)
+	}
+	return left
 }
 
 // addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys.
@@ -113,7 +155,7 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 }
 
 // importBucket returns how many versions it has copied. What only the running store has is no reason to fail.
-func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint) (copied int64, _ error) {
+func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, policy []byte) (copied int64, _ error) {
 	to := s3import.Endpoint{URL: r.endpoint, AccessKey: cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
 		SecretKey: cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"), SessionToken: r.Variable("AWS_SESSION_TOKEN")}
 	differences := 0
@@ -132,13 +174,14 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint) (c
 	// A trial has the id of its original, and the owner of a bucket may not read its quota.
 	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}
 	err := s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
-		Restore: true, Accept: accepted, Report: report}, &progress)
+		Restore: true, Policy: policy, Accept: accepted, Report: report}, &progress)
 	switch {
 	case err != nil && !errors.Is(err, s3import.Incomplete):
 		return 0, err
 	case differences > 0:
 		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+
-			"To start again, delete the bucket and repeat the command")
+			"To start again, delete the bucket and repeat the command. If the bucket's policy denies the writes, "+
+			"restore the whole store as a trial, and copy the objects from there")
 	}
 	return progress.Copied.Load(), nil
 }

@@ -51,6 +51,8 @@ type Options struct {
 	Delete bool
 	// Restore means that the source is an earlier state of the destination. See restore.go.
 	Restore bool
+	// Policy, if set, stands in for the bucket policy of the source, which has been removed so that all can be read.
+	Policy []byte
 	// Accept are differences, as Difference.String returns them, with which the import is complete. Delete does
 	// not remove them. A line that ends with * stands for all that begin like it.
 	Accept []string

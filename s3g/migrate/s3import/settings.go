@@ -113,6 +113,8 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, w
 func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []byte, omitted []string, err error) {
 	files, _ := b.settings.(exported)
 	switch doc, err = b.settings.setting(ctx, b.name, name); {
+	case name == "policy" && b.Policy != nil:
+		return b.Policy, nil, nil
 	case doc == nil || err != nil:
 		return nil, nil, err
 	case name == "lifecycle":
