@@ -83,6 +83,7 @@ const find = `(label, part) => {
 	const name = e => (e.getAttribute('aria-label') ?? e.labels?.[0]?.innerText.split('\n')[0] ?? e.innerText ?? '').trim();
 	for (const e of document.querySelector(part)?.querySelectorAll('a, button, summary, input, select, textarea') ?? []) {
 		if (name(e) !== label || e.disabled || !e.checkVisibility()) continue;
+		if (e.closest('main[aria-busy=true]')) continue; // the next page could replace the control during the click
 		e.scrollIntoView({ block: 'center', behavior: 'instant' });
 		const box = e.getClientRects()[0], x = box.x + box.width / 2, y = box.y + box.height / 2;
 		const top = document.elementFromPoint(x, y);
