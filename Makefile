@@ -43,8 +43,10 @@ KEEP_PAGES := GODEBUG=madvdontneed=0
 # other unit tests only under the race detector.
 RACE_AWARE_FILES = $(shell git grep -lE 'testenv\.(Cases|WithoutRace|Race)|go:build.*race' -- '*.go')
 BOTH_WAYS = $(filter $(SEQUENTIAL) $(patsubst %/,$(MODULE)/%,$(dir $(RACE_AWARE_FILES))),$(UNIT))
-# The state machine and its tests start no goroutines, so the race detector would only slow them down.
-SEQUENTIAL := $(MODULE)/om/state
+# These packages and their tests start no goroutines. The tests of om run their code under the race detector.
+SEQUENTIAL := $(MODULE)/om/state $(MODULE)/om/repair
+# By default, the race detector sleeps for a second at the end of each process.
+WITH_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
 RACE_TESTS = -race $(UNIT_FLAGS) $(filter-out $(SEQUENTIAL),$(UNIT))
 PROCESS_TESTS = -vet=off -timeout 30m -p 1 -parallel 3 $(PROCESSES)
 # These define the bytes on disks and in backups.
@@ -142,7 +144,7 @@ else
 	$(call step,unit tests that do less under the race detector)
 	@$(GOTESTSUM) -- $(UNIT_FLAGS) $(BOTH_WAYS)
 	$(call step,race detector)
-	@CGO_ENABLED=1 $(GOTESTSUM) -- $(RACE_TESTS)
+	@$(WITH_RACE) $(GOTESTSUM) -- $(RACE_TESTS)
 	$(call step,integration; the analysis uses the time in which it waits)
 	@mkdir -p bin
 	@nice -n 19 sh -c '$(ANALYSIS)' >bin/analysis.log 2>&1 & analysis=$$!; \
@@ -158,7 +160,7 @@ unit: ## unit tests and the simulation
 	@$(GOTESTSUM) -- $(UNIT_TESTS)
 
 race: ## the same under the race detector, which needs a C compiler
-	@CGO_ENABLED=1 $(GOTESTSUM) -- $(RACE_TESTS)
+	@$(WITH_RACE) $(GOTESTSUM) -- $(RACE_TESTS)
 
 integration: ## real binaries, real clients, containers
 	@$(GOTESTSUM) --format standard-verbose -- $(PROCESS_TESTS)

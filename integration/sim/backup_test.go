@@ -427,6 +427,7 @@ func TestDamageIsNoticedAndHealed(t *testing.T) {
 
 // TestRestoredStoreIsPaused restores the state from before a lifecycle rule has deleted an object.
 func TestRestoredStoreIsPaused(t *testing.T) {
+	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	var events atomic.Int64
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

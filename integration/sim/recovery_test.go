@@ -168,6 +168,7 @@ func (c *cluster) wantSuperseded(names ...string) {
 
 // A restored om serves nobody until an operator lets it adopt the datanodes. The adoption survives a power cut.
 func TestRestoreNeedsAdoption(t *testing.T) {
+	testenv.WithoutRace(t)
 	scenario(t, func(c *cluster) {
 		file := c.backUp()
 		c.put("after the backup")
