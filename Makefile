@@ -37,7 +37,7 @@ UNIT_TESTS = $(UNIT_FLAGS) $(UNIT)
 # Without CI=true, these are the only integration tests. The tag nosdk leaves out the few files that import the
 # S3 client of AWS's SDK, which takes long to compile.
 QUICK_TESTS = -short -tags nosdk $(UNIT_FLAGS) ./integration/smoke ./integration/faults $(UNIT)
-# Tests that start one store after the other then keep their freed memory, which saves half of their page faults.
+# With this setting, a test reuses the memory of the stores that it has closed, which saves half of its page faults.
 KEEP_PAGES := GODEBUG=madvdontneed=0
 # These packages have tests that try fewer cases under the race detector, or none. CI runs them both ways, and the
 # other unit tests only under the race detector.

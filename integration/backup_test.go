@@ -516,7 +516,8 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 	if out, err := restore(); err != nil || !bytes.Contains(out, []byte("the undo window")) {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if policy, err := p.client(store.endpoint).GetBucketPolicy(t.Context(), "photos"); !strings.Contains(policy, "Deny") {
+	policy, err := p.client(store.endpoint).GetBucketPolicy(t.Context(), "photos")
+	if !strings.Contains(policy, "Deny") {
 		t.Errorf("the policy is %q: %v", policy, err)
 	}
 	p.check(store.endpoint)
@@ -649,7 +650,8 @@ func TestBucketIsRestoredWithTheRightOfTwoKeysWithTheSameID(t *testing.T) {
 
 	for repository, configured := range map[string]string{"/right": wrong, "/wrong": right} {
 		target := startLocal(t, t.TempDir())
-		admin.run("backup restore "+dir+repository+" --bucket docs -e "+target.endpoint+" -D "+configured, "1 were copied")
+		admin.run("backup restore "+dir+repository+" --bucket docs -e "+target.endpoint+" -D "+configured,
+			"1 were copied")
 	}
 }
 

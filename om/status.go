@@ -85,8 +85,10 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if f.Missing, f.MoreMissing, err = t.missingPaths(ctx, false); err != nil {
 		return nil, err
 	}
-	if f.MissingPast, _, err = t.missingPaths(ctx, true); err != nil {
-		return nil, err
+	if !f.MoreMissing { // the search would read the row of every missing object, which can take minutes
+		if f.MissingPast, _, err = t.missingPaths(ctx, true); err != nil {
+			return nil, err
+		}
 	}
 	response := status.Assess(f)
 	room := s.roomFor(t, nil)
@@ -99,7 +101,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 
 // missingPaths names the first objects that cannot be read. If past is set, it names past versions and parts instead.
 func (t *leaderState) missingPaths(ctx context.Context, past bool) (paths []string, more bool, _ error) {
-	if t.repair.MissingObjectCount() == 0 {
+	if !t.repair.HasMissing(past) {
 		return nil, false, nil
 	}
 	resp, err := t.repair.MissingObjects(ctx, &ompb.ListMissingObjects{Limit: shownMissing, Past: past})

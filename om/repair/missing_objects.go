@@ -52,6 +52,7 @@ type missingIndex struct {
 	count   int                 // of blocks
 	changes uint64
 	objects atomic.Int64 // as last counted
+	past    atomic.Int64 // likewise, the past versions and parts
 	logged  loggedMissing
 }
 
@@ -367,6 +368,7 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 			Msg("more objects cannot be read; see ozone admin container report")
 	}
 	m.missing.logged = loggedMissing{m.now(), version, found, containers}
-	m.missing.objects.Store(int64(len(found) + len(past.Objects)))
+	m.missing.past.Store(int64(len(past.Objects)))
+	m.missing.objects.Store(int64(len(found)))
 	return nil
 }

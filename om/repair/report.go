@@ -270,4 +270,14 @@ func describeReplica(x evaluation.Replica) *ompb.ReplicaInfo {
 }
 
 // MissingObjectCount returns how many objects, past versions and parts were missing when they were last counted.
-func (m *Manager) MissingObjectCount() int { return int(m.missing.objects.Load()) }
+func (m *Manager) MissingObjectCount() int {
+	return int(m.missing.objects.Load() + m.missing.past.Load())
+}
+
+// HasMissing reports whether the last count has found missing objects, or with past set, past versions or parts.
+func (m *Manager) HasMissing(past bool) bool {
+	if past {
+		return m.missing.past.Load() > 0
+	}
+	return m.missing.objects.Load() > 0
+}

@@ -55,7 +55,8 @@ func TestRotation(t *testing.T) {
 func TestParseKeyring(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty": "", "comments": "# x\n\n", "no id": ":AAAA\n", "no key": "k1\n", "short": "k1:AAAA\n",
-		"no base64": "k1:" + strings.Repeat("!", 44), "spaces": line("a b", 'x'), "long id": line(strings.Repeat("i", maxKeyID+1), 'x'),
+		"no base64": "k1:" + strings.Repeat("!", 44),
+		"spaces":    line("a b", 'x'), "long id": line(strings.Repeat("i", maxKeyID+1), 'x'),
 	} {
 		if k, err := ParseKeyring([]byte(text)); err == nil {
 			t.Errorf("%s: %v", name, k)
