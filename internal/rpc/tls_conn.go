@@ -1,9 +1,7 @@
 package rpc
 
 import (
-	"bufio"
 	"crypto/tls"
-	"io"
 	"net"
 	"sync"
 
@@ -15,33 +13,16 @@ import (
 // connection is never mistaken for a complete one.
 type secureConn struct {
 	*tls.Conn
-	batch  *tlsbatch.Conn
-	socket *bufferedConn
+	batch *tlsbatch.Conn
 }
 
 func newSecureConn(nc net.Conn, over func(net.Conn) *tls.Conn) *secureConn {
-	socket := &bufferedConn{Conn: nc, in: nc}
-	batch := &tlsbatch.Conn{Conn: socket, Buffers: new(sync.Pool)}
-	return &secureConn{Conn: over(batch), batch: batch, socket: socket}
-}
-
-// Handshake makes the connection secure.
-func (c *secureConn) Handshake() error {
-	err := c.Conn.Handshake()
-	c.socket.in = bufio.NewReaderSize(c.socket.Conn, 64<<10)
-	return err
+	batch := &tlsbatch.Conn{Conn: nc, Buffers: new(sync.Pool)}
+	return &secureConn{Conn: over(batch), batch: batch}
 }
 
 // Write implements net.Conn.
 func (c *secureConn) Write(p []byte) (int, error) { return c.batch.WriteRecords(c.Conn, p) }
 
 // Close implements net.Conn.
-func (c *secureConn) Close() error { return c.socket.Close() }
-
-// bufferedConn reads several TLS records with one system call.
-type bufferedConn struct {
-	net.Conn
-	in io.Reader // Conn; after the handshake with a buffer, which unauthenticated clients do not get
-}
-
-func (b *bufferedConn) Read(p []byte) (int, error) { return b.in.Read(p) }
+func (c *secureConn) Close() error { return c.batch.Close() }

@@ -10,7 +10,7 @@ const (
 	// queued is how many reads can wait for a slow hash, so that the network is not blocked while
 	// MD5 gets little CPU time.
 	queued    = 2
-	copySize  = 256 << 10 // size of the copies that go through a lane
+	pieceSize = 256 << 10 // smaller reads are collected before they go through a lane
 	promoteAt = 64 << 10  // larger bodies are hashed in lanes
 )
 
@@ -106,10 +106,10 @@ func (d *digester) copy(p []byte) {
 			d.copied.hold()
 		}
 		c := d.copied
-		n := min(len(p), copySize-len(c.bytes))
+		n := min(len(p), pieceSize-len(c.bytes))
 		c.bytes = append(c.bytes, p[:n]...)
 		p = p[n:]
-		if len(c.bytes) == copySize {
+		if len(c.bytes) == pieceSize {
 			d.sendCopy()
 		}
 	}
@@ -130,7 +130,7 @@ type copied struct {
 	holds atomic.Int32
 }
 
-var copies = sync.Pool{New: func() any { return &copied{bytes: make([]byte, 0, copySize)} }}
+var copies = sync.Pool{New: func() any { return &copied{bytes: make([]byte, 0, pieceSize)} }}
 
 func (c *copied) hold() (release func()) {
 	c.holds.Add(1)

@@ -174,6 +174,10 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 		return 0, nil
 	}
 	n, err := b.src.Read(p)
+	// TLS returns one record of 16 KiB at a time, and waking a lane costs about as much as hashing so few bytes.
+	for more := n; hold != nil && err == nil && more > 0 && n < min(len(p), pieceSize); n += more {
+		more, err = b.src.Read(p[n:])
+	}
 	if n > 0 {
 		b.took(p[:n], hold)
 	}

@@ -492,6 +492,24 @@ func TestReadShared(t *testing.T) {
 	}
 }
 
+func TestSmallReadsAreHashedTogether(t *testing.T) {
+	data := bytes.Repeat([]byte(hello), 20_000)
+	b, err := payload.Open(request(iotest.OneByteReader(bytes.NewReader(data)), int64(len(data))), payload.Options{MaxSize: 1 << 40})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	holds := 0
+	n, err := b.ReadShared(make([]byte, 1<<20), func() func() { holds++; return func() {} })
+	if n != len(data) || err != io.EOF || holds != 1 {
+		t.Errorf("%d bytes in %d pieces: %v", n, holds, err)
+	}
+	sum := md5.Sum(data)
+	if digests, err := b.Digests(); err != nil || digests.MD5 != hex.EncodeToString(sum[:]) {
+		t.Errorf("digests %+v, %v", digests, err)
+	}
+}
+
 // TestSmallBodyIsKnownAtOnce: errors in small bodies are found before the store gets them.
 func TestSmallBodyIsKnownAtOnce(t *testing.T) {
 	b, err := payload.Open(request(strings.NewReader(hello), 5, "Content-Md5", "AAAAAAAAAAAAAAAAAAAAAA=="), payload.Options{MaxSize: 1 << 40})

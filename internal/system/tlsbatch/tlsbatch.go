@@ -1,5 +1,5 @@
-// Package tlsbatch sends several TLS records with one system call. crypto/tls makes a call for each record of 16 KiB,
-// which costs more than the encryption.
+// Package tlsbatch sends and receives several TLS records with one system call. crypto/tls makes a call for each record
+// of 16 KiB, which costs more than the encryption.
 package tlsbatch
 
 import (
@@ -22,6 +22,48 @@ type Conn struct {
 
 	more atomic.Bool   // further records follow at once
 	held *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
+
+	// A tls.Conn also makes one read at a time.
+	streaming bool          // the last read filled a large buffer, so more records are probably waiting
+	received  *bytes.Buffer // nil, or the bytes of a batch that Read has not returned yet
+}
+
+// Read receives records. During a large transfer, it reads ahead by one batch.
+func (c *Conn) Read(p []byte) (int, error) {
+	if c.received == nil {
+		if !c.streaming {
+			return c.receive(p)
+		}
+		batch := c.emptyBuffer()
+		room := batch.AvailableBuffer()
+		n, err := c.receive(room[:cap(room)])
+		if n == 0 { // a connection that returns an error together with bytes returns that error again
+			c.Buffers.Put(batch)
+			return 0, err
+		}
+		batch.Write(room[:n])
+		c.received = batch
+	}
+	n := copy(p, c.received.Next(len(p)))
+	if c.received.Len() == 0 {
+		c.Buffers.Put(c.received)
+		c.received = nil
+	}
+	return n, nil
+}
+
+func (c *Conn) receive(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.streaming = n == len(p) && n >= recordBytes/2
+	return n, err
+}
+
+func (c *Conn) emptyBuffer() *bytes.Buffer {
+	if b, ok := c.Buffers.Get().(*bytes.Buffer); ok {
+		b.Reset()
+		return b
+	}
+	return bytes.NewBuffer(make([]byte, 0, batchBytes+recordBytes))
 }
 
 // WriteRecords writes p to secure, which must be the TLS connection over c. After an error, the count includes bytes
@@ -49,9 +91,7 @@ func (c *Conn) Write(record []byte) (int, error) {
 		if !more {
 			return c.Conn.Write(record)
 		}
-		if c.held, _ = c.Buffers.Get().(*bytes.Buffer); c.held == nil {
-			c.held = bytes.NewBuffer(make([]byte, 0, batchBytes+recordBytes))
-		}
+		c.held = c.emptyBuffer()
 	}
 	c.held.Write(record)
 	if more && c.held.Len() < batchBytes {

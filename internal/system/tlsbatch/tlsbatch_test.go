@@ -60,3 +60,33 @@ func TestRecordsShareWrites(t *testing.T) {
 		}
 	}
 }
+
+// waitingBytes is a connection whose bytes have all arrived.
+type waitingBytes struct {
+	net.Conn
+	bytes io.Reader
+	reads int
+}
+
+func (c *waitingBytes) Read(p []byte) (int, error) {
+	c.reads++
+	return c.bytes.Read(p)
+}
+
+func TestRecordsShareReads(t *testing.T) {
+	sent := make([]byte, 64*recordBytes+1)
+	_, _ = rand.Read(sent)
+	socket := &waitingBytes{bytes: bytes.NewReader(sent)}
+	batch := &Conn{Conn: socket, Buffers: new(sync.Pool)}
+	var received bytes.Buffer
+	_, err := io.CopyBuffer(struct{ io.Writer }{&received}, batch, make([]byte, recordBytes+22))
+	if err != nil || !bytes.Equal(received.Bytes(), sent) {
+		t.Fatalf("received %d of %d bytes, or other bytes: %v", received.Len(), len(sent), err)
+	}
+	if socket.reads > 10 {
+		t.Errorf("64 records took %d reads", socket.reads)
+	}
+	if batch.received != nil || batch.streaming {
+		t.Error("the idle connection holds a buffer")
+	}
+}
