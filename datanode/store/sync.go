@@ -12,9 +12,13 @@ import (
 // writebackStep is how many new bytes start a writeback.
 const writebackStep = 2 << 20
 
+// syncAfter is how many bytes that are not durable start a background sync. A writeback only moves bytes into the
+// disk's cache, and the commit of a large block would have to flush all of them.
+const syncAfter = minWindow / 2
+
 // The window is how many bytes of a log may be written but not durable; writers wait for
-// more. A background sync starts at half of it. The window adapts to the disk so that a sync,
-// and so the end of a large upload, takes about a second.
+// more. The window adapts to the disk so that a sync, and so the end of a large upload, takes
+// at most about a second.
 const (
 	minWindow = 8 << 20 // also the first window: it grows soon on a fast disk
 	maxWindow = 128 << 20
@@ -182,7 +186,7 @@ func (c *container) startWriteback(ctx context.Context) {
 	if due {
 		c.flushed = end
 	}
-	if end-c.durable >= c.window/2 {
+	if end-c.durable >= syncAfter {
 		c.requestSync(end)
 	}
 	c.mu.Unlock()
