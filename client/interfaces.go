@@ -35,6 +35,8 @@ type LocalBlocks interface {
 	// block in it, and the checksums of the whole block. The caller closes the file. The error is
 	// errors.ErrUnsupported if the datanode is on another machine.
 	OpenFile(ctx context.Context, req *dnpb.ReadRequest) (*dnpb.ReadResponse, *os.File, error)
+	// LocalAndIdle reports whether the datanode is known to be on this machine, and serves no call of this client.
+	LocalAndIdle() bool
 }
 
 // Nodes returns the Blocks of a datanode. It is a *dnclient.Pool, or a map of the datanodes in

@@ -2,12 +2,10 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client/stripe"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -46,7 +44,10 @@ func (l *blockList) size() uint64 {
 // reads nothing. The Reader returns ozerr.Unavailable if no replica can be reached, and
 // ozerr.ChecksumMismatch if none is valid.
 func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader {
-	r := &objectReader{c: c, size: chunkSize{pool: c.chunks}, list: o.blocks, fetcher: fetcher{c: c}}
+	r := &objectReader{c: c, size: chunkSize{pool: c.chunks}, list: o.blocks}
+	for i := range r.fetchers {
+		r.fetchers[i] = fetcher{c: c, object: o.blocks}
+	}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	off = max(off, 0)
 	size := o.StoredSize()
@@ -64,29 +65,25 @@ func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader 
 // objectReader is a Reader. A single piece is read when it is needed. If there are more, a
 // goroutine reads ahead.
 type objectReader struct {
-	c       *Client
-	ctx     context.Context
-	cancel  context.CancelFunc
-	size    chunkSize // of a piece
-	list    blockList
-	fetcher fetcher // of the goroutine, once that runs
+	c        *Client
+	ctx      context.Context
+	cancel   context.CancelFunc
+	size     chunkSize // of a piece
+	list     blockList
+	fetchers [2]fetcher // only readAhead uses the second one
 
 	block    int    // index of the block at pos
 	blockPos uint64 // where in the object it begins
 	pos, end uint64 // the range that is still to be fetched
 	piece    int    // bytes of the last piece
 
-	ahead chan readResult // nil until the goroutine runs
+	ahead chan *pendingPiece // nil until the goroutine runs
 	wg    sync.WaitGroup
 
 	cur  *chunk // the chunk that is being returned
 	rest []byte // of cur
 	err  error  // sticky
 }
-
-// parallelCells is how many cells of stripes a large transfer reads at once, so that several datanodes work in
-// parallel. Together, the cells have the size of the largest chunk.
-const parallelCells = 4
 
 // nextPiece returns the next piece to fetch, or false if there is none.
 func (r *objectReader) nextPiece() (piece, bool) {
@@ -98,11 +95,8 @@ func (r *objectReader) nextPiece() (piece, bool) {
 		}
 		from := b.GetOffset() + r.pos - r.blockPos // in the stored block
 		last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
-		p := piece{block: b, replicas: r.list.locations[b.GetId().GetContainer()], from: from}
+		p := piece{index: r.block, block: b, replicas: r.list.locations[b.GetId().GetContainer()], from: from}
 		size := uint64(r.size.next(r.piece))
-		if r.size.large && p.encoded() {
-			size = parallelCells * stripe.Cell
-		}
 		p.to = min(last, from/size*size+size) // aligned, so that no unit is read twice
 		r.piece = int(p.to - from)
 		r.pos += p.to - from
@@ -133,60 +127,16 @@ func (r *objectReader) next() (*chunk, error) {
 			return nil, io.EOF
 		}
 		if r.pos == r.end {
-			return r.fetch(p)
+			return r.fetchers[0].fetchRenewing(r.ctx, p)
 		}
-		r.ahead = make(chan readResult, max(r.c.cfg.Window-1, 0))
+		r.ahead = make(chan *pendingPiece, r.c.cfg.Window)
 		blocks, kept := r.list.blocks, r.list.kept
 		r.wg.Go(func() { r.readAhead(p) })
 		if kept > 0 {
 			r.wg.Go(func() { r.c.KeepBlocks(r.ctx, blocks, kept) })
 		}
 	}
-	select {
-	case got, ok := <-r.ahead:
-		if ok {
-			return got.chunk, got.err
-		}
-		if r.ctx.Err() == nil {
-			return nil, io.EOF
-		}
-		return nil, ozerr.Ended(r.ctx, "reading")
-	case <-r.ctx.Done():
-		return nil, ozerr.Ended(r.ctx, "reading")
-	}
-}
-
-// fetch reads the piece that nextPiece has just returned. If the block tokens have expired
-// during a long read, it asks om for new ones.
-func (r *objectReader) fetch(p piece) (*chunk, error) {
-	ch, err := r.fetcher.fetch(r.ctx, p)
-	if !errors.Is(err, ozerr.BlockTokenRefused) || r.list.renewal == nil {
-		return ch, err
-	}
-	if err := r.c.renew(r.ctx, &r.list); err != nil {
-		return nil, err
-	}
-	p.block = r.list.blocks[r.block]
-	p.replicas = r.list.locations[p.block.GetId().GetContainer()]
-	return r.fetcher.fetch(r.ctx, p)
-}
-
-func (r *objectReader) readAhead(p piece) {
-	defer close(r.ahead)
-	for ok := true; ok; p, ok = r.nextPiece() {
-		ch, err := r.fetch(p)
-		select {
-		case r.ahead <- readResult{ch, err}:
-		case <-r.ctx.Done():
-			if ch != nil {
-				ch.release()
-			}
-			return // next checks ctx, so it does not mistake this for the end
-		}
-		if err != nil {
-			return
-		}
-	}
+	return r.awaitPiece()
 }
 
 // Ready implements Reader.
@@ -237,7 +187,9 @@ func (r *objectReader) Close() error {
 	r.cancel()
 	r.wg.Wait()
 	r.size.end()
-	r.fetcher.closeLocal()
+	for i := range r.fetchers {
+		r.fetchers[i].closeLocal()
+	}
 	if r.cur != nil {
 		r.cur.release()
 		r.cur, r.rest = nil, nil

@@ -17,13 +17,14 @@ const readRounds = 3
 
 // fetcher reads the pieces of one object, one after the other.
 type fetcher struct {
-	c     *Client
-	block *commonpb.Block // the block that list belongs to
-	list  *unitList
-	now   map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
-	local *localBlock               // the open file of block; nil: it is read over the network
-	tried bool                      // whether opening the file was tried
-	first *commonpb.Node            // is read from first, unless it is slow
+	c      *Client
+	object blockList       // with the latest tokens that this fetcher has received
+	block  *commonpb.Block // the block that list belongs to
+	list   *unitList
+	now    map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
+	local  *localBlock               // the open file of block; nil: it is read over the network
+	tried  bool                      // whether opening the file was tried
+	first  *commonpb.Node            // is read from first, unless it is slow
 
 	stripes *StripeReader // of block, if its container is encoded
 }

@@ -4,6 +4,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -66,6 +67,21 @@ func (c *Client) whereabouts(ctx context.Context, container uint64) *ompb.Replic
 		}
 	}
 	return out
+}
+
+// fetchRenewing is like fetch. If the block tokens have expired during a long read, it asks om for new ones.
+func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
+	for renewed := false; ; renewed = true {
+		p.block = f.object.blocks[p.index]
+		p.replicas = f.object.locations[p.block.GetId().GetContainer()]
+		ch, err := f.fetch(ctx, p)
+		if renewed || !errors.Is(err, ozerr.BlockTokenRefused) || f.object.renewal == nil {
+			return ch, err
+		}
+		if err := f.c.renew(ctx, &f.object); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // renew asks om for the list again. Only tokens and replicas may have changed, and bytes may have

@@ -8,32 +8,39 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// readOrder returns nodes in the order in which to try them. It begins with a random one, to
-// distribute the load, and ends with those that are slow or have failed. A strict rotation would
-// not work: it would read each piece of an object with three pieces from the same replica every
-// time, and never notice a bad one.
-func (h *health) readOrder(nodes []*commonpb.Node) []*commonpb.Node {
+// readOrder returns nodes in the order in which to try them. An idle datanode on this machine comes first, because it
+// saves a round trip. Datanodes that are slow or have failed come last. Among equals, a random one begins, to
+// distribute the load. A strict rotation would not work: it would read each piece of an object with three pieces from
+// the same replica every time, and never notice a bad one.
+func (h *health) readOrder(nodes []*commonpb.Node, localAndIdle func(*commonpb.Node) bool) []*commonpb.Node {
 	if len(nodes) < 2 {
 		return nodes
 	}
 	first := rand.IntN(len(nodes))
 	order := slices.Concat(nodes[first:], nodes[:first])
-	fault := func(n *commonpb.Node) int {
+	rank := func(n *commonpb.Node) int {
 		switch {
 		case h.failed.has(n.GetId()):
 			return 2
 		case h.slow.has(n.GetId()):
 			return 1
+		case localAndIdle(n):
+			return -1
 		}
 		return 0
 	}
-	slices.SortStableFunc(order, func(a, b *commonpb.Node) int { return cmp.Compare(fault(a), fault(b)) })
+	slices.SortStableFunc(order, func(a, b *commonpb.Node) int { return cmp.Compare(rank(a), rank(b)) })
 	return order
+}
+
+func (c *Client) localAndIdle(n *commonpb.Node) bool {
+	node, ok := c.nodes.Node(n).(LocalBlocks)
+	return ok && node.LocalAndIdle()
 }
 
 // order returns the datanodes of p in the order in which to try them.
 func (f *fetcher) order(p piece) []*commonpb.Node {
-	order := f.c.health.readOrder(p.replicas.GetNodes())
+	order := f.c.health.readOrder(p.replicas.GetNodes(), f.c.localAndIdle)
 	if f.first != nil && !f.c.health.isSlow(f.first.GetId()) {
 		return moveFirst(order, f.first)
 	}

@@ -44,6 +44,8 @@ func (n *localNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 }
 
 // OpenFile returns a file with the block in two pieces, in reverse order.
+func (n *localNode) LocalAndIdle() bool { return false }
+
 func (n *localNode) OpenFile(ctx context.Context, req *dnpb.ReadRequest) (*dnpb.ReadResponse, *os.File, error) {
 	n.w.opened.Add(1)
 	if n.w.hangs && n.index == 0 {

@@ -27,6 +27,7 @@ var errNeedList = errors.New("the block's checksum list is needed")
 
 // piece is a range of a stored block: the bytes from..to.
 type piece struct {
+	index    int // of block, among the blocks of the object
 	block    *commonpb.Block
 	replicas *ompb.Replicas
 	from, to uint64

@@ -15,10 +15,25 @@ func TestEveryPieceFromEveryReplica(t *testing.T) {
 	seen := map[string]int{}
 	for range 200 { // fails by chance once in 10^34 runs
 		for piece := range 3 {
-			seen[h.readOrder(nodes)[0].Id+string(rune('0'+piece))]++
+			seen[h.readOrder(nodes, func(*commonpb.Node) bool { return false })[0].Id+string(rune('0'+piece))]++
 		}
 	}
 	if len(seen) != 9 {
 		t.Errorf("the first choice for each piece: %v", seen)
+	}
+}
+
+func TestLocalReplicaIsReadFirstUnlessItIsSlow(t *testing.T) {
+	c := New(nil, nil, DefaultConfig())
+	defer c.Close()
+	nodes := []*commonpb.Node{{Id: "a"}, {Id: "local"}, {Id: "c"}}
+	isLocal := func(n *commonpb.Node) bool { return n.Id == "local" }
+	for _, position := range []int{0, 2} {
+		for range 20 {
+			if order := c.health.readOrder(nodes, isLocal); !isLocal(order[position]) {
+				t.Fatalf("the local replica is not at position %d of %v", position, order)
+			}
+		}
+		c.health.nodeSlow("local")
 	}
 }

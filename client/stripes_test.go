@@ -197,24 +197,51 @@ func TestAnyTwoShardsMayBeLost(t *testing.T) {
 	})
 }
 
-func TestLongReadUsesSeveralDatanodesAtOnce(t *testing.T) {
+func withLargeChunks(cfg *Config) { cfg.LargeTransfers = 1 } // as in a gateway
+
+// In this test, each call takes a second. So the durations count the calls that do not overlap.
+func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 	testenv.WithoutRace(t)
 	data := testBytes(24*mib-1, 3)
-	configure := func(cfg *Config) {
-		cfg.SetChunkSize(mib) // as a gateway does
-		cfg.LargeTransfers, cfg.HedgeAfter = 1, 5*time.Second
-	}
-	inStripeWorld(t, 5, configure, func(t *testing.T, w *stripeWorld, c *Client) {
-		mustPut(t, c, "k", data)
-		w.fail(map[int]fault{0: slow, 1: slow, 2: slow})
+	inStripeWorld(t, 4, withLargeChunks, func(t *testing.T, w *stripeWorld, c *Client) {
+		c.cfg.HedgeAfter = 5 * time.Second
+		w.fail(map[int]fault{0: slow, 1: slow, 2: slow, 3: slow})
 		began := time.Now()
-		if mustHave(t, c, "k", data); time.Since(began) > 15*time.Second {
-			t.Errorf("24 cells that take a second each were read in %v", time.Since(began))
+		if mustPut(t, c, "k", data); time.Since(began) > 9*time.Second {
+			t.Errorf("12 stripes were written in %v", time.Since(began))
 		}
-		w.fail(map[int]fault{0: failBefore, 2: flipStored})
+		began = time.Now()
+		if mustHave(t, c, "k", data); time.Since(began) > 11*time.Second {
+			t.Errorf("24 cells were read in %v", time.Since(began))
+		}
+		c.cfg.HedgeAfter = 1500 * time.Millisecond
+		began = time.Now()
+		if mustHave(t, c, "k", data); time.Since(began) < 24*time.Second {
+			t.Errorf("24 cells were read in %v, although single cells almost take too long", time.Since(began))
+		}
+		w.fail(map[int]fault{0: failBefore, 1: flipStored})
 		if got, err := get(c, "k", mib+1, 20*mib); err != nil || !bytes.Equal(got, data[mib+1:][:20*mib]) {
 			t.Errorf("a long range without two shards: %v", err)
 		}
+	})
+}
+
+// A wide stripe that was collected for one container becomes many narrow stripes in the next container.
+func TestCollectedBytesMoveToANarrowScheme(t *testing.T) {
+	testenv.WithoutRace(t)
+	data := testBytes(10*mib, 3)
+	inStripeWorld(t, 12, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		down := map[int]fault{}
+		for node := range 8 {
+			down[node] = failBefore
+		}
+		w.fail(down)
+		mustPut(t, c, "k", data)
+		if got := w.spare(t, c, "k"); !slices.Equal(got, []int{2}) {
+			t.Errorf("the blocks have %v spare pieces", got)
+		}
+		w.fail(nil)
+		mustHave(t, c, "k", data)
 	})
 }
 
@@ -272,7 +299,11 @@ func TestAShardFailsAWrite(t *testing.T) {
 func TestRandomFaultsOfShards(t *testing.T) {
 	all, stored := testBytes(8*mib, 4), 0
 	for seed := range uint64(testenv.Cases(30)) {
-		inStripeWorld(t, 5, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		nodes, configure := 5, func(*Config) {}
+		if seed%2 == 1 { // after 2 MiB, a write carries several stripes
+			nodes, configure = 4, func(cfg *Config) { cfg.ChunkSize, cfg.LargeTransfers = usualUnit, 1 }
+		}
+		inStripeWorld(t, nodes, configure, func(t *testing.T, w *stripeWorld, c *Client) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			data := all[:1+rng.IntN(len(all))]
 			w.setFaults(func(int, bool) fault {
@@ -285,7 +316,7 @@ func TestRandomFaultsOfShards(t *testing.T) {
 				return
 			}
 			stored++
-			w.fail(map[int]fault{rng.IntN(5): missing})
+			w.fail(map[int]fault{rng.IntN(nodes): missing})
 			mustHave(t, c, key.Key, data)
 		})
 	}
@@ -305,10 +336,14 @@ func (r trickle) Read(p []byte) (int, error) {
 	return r.Reader.Read(p[:min(len(p), 64<<10)])
 }
 
-// TestASlowUploadAcrossAClose: at 20 KB/s, a stripe takes longer than a closing container waits.
+// TestASlowUploadAcrossAClose: at 20 KB/s, a stripe or a chunk takes longer than a closing container waits.
 func TestASlowUploadAcrossAClose(t *testing.T) {
-	data := testBytes(7*mib, 5)
-	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+	t.Run("stripes", func(t *testing.T) { uploadSlowlyAcrossAClose(t, 4, testBytes(7*mib, 5)) })
+	t.Run("replicas", func(t *testing.T) { uploadSlowlyAcrossAClose(t, 3, testBytes(4*mib, 5)) })
+}
+
+func uploadSlowlyAcrossAClose(t *testing.T, nodes int, data []byte) {
+	inStripeWorld(t, nodes, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		body := trickle{bytes.NewReader(data), func() {
 			time.Sleep(3 * time.Second)
 			for _, set := range w.sets {

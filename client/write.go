@@ -179,8 +179,8 @@ func (w *writer) open() error {
 // next returns how many of the waiting bytes go to b with one write, and whether they complete it.
 func (w *writer) next(b *openBlock) (n int, commit bool) {
 	n, room := len(w.waiting[0]), int(b.size-b.off)
-	if b.striped() {
-		n = min(w.bytes, b.stripeSize())
+	if size := b.stripeSize(); size > 0 {
+		n = cmp.Or(min(w.bytes/size, maxStripes)*size, w.bytes) // whole stripes, or else a short one
 	}
 	n = min(n, room)
 	return n, n == room || (w.last && n == w.bytes) || n < b.stripeSize() // only a last stripe can be short

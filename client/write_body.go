@@ -111,7 +111,9 @@ func (s *bodySource) run(held *chunk) {
 		next := s.pool.get(s.size.next(len(held.data)))
 		begun := time.Now()
 		n, eof, err := s.fill(next, 0)
-		s.size.slow = time.Since(begun) > slowChunk
+		if time.Since(begun) > slowChunk {
+			s.size.backOff()
+		}
 		if err != nil {
 			next.release()
 			held.release()

@@ -14,9 +14,9 @@ const (
 	// probeEvery is how often a waiting writer asks whether a datanode of its block is stopping. Such a datanode
 	// waits only some seconds for the commit.
 	probeEvery = time.Second
-	// slowStripe is how long a block waits for its next stripe. After that, the block is committed, because
+	// maxBlockIdle is how long a block waits for its next bytes. After that, the block is committed, because
 	// a container that is closing drops a block after half a minute without a write.
-	slowStripe = 10 * time.Second
+	maxBlockIdle = 10 * time.Second
 )
 
 // idleAt returns when to call idle if nothing is written in the meantime. The zero time means never.
@@ -29,7 +29,7 @@ func (w *writer) idleAt() time.Time {
 
 // idle commits the open block if it cannot wait any longer for its next bytes.
 func (w *writer) idle() error {
-	if b := w.cur; (b.striped() && time.Since(b.written) >= slowStripe) || w.probe(b) {
+	if b := w.cur; time.Since(b.written) >= maxBlockIdle || w.probe(b) {
 		return w.interrupt()
 	}
 	return nil

@@ -12,6 +12,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
+// maxStripes is how many stripes one write can carry. A datanode accepts 4 MiB at once, including the trailer.
+const maxStripes = 3
+
 func (l *lease) striped() bool { return l.scheme.Shards() > 0 }
 
 // stripeSize returns the bytes of a full stripe, 0 for replicas.

@@ -49,3 +49,6 @@ func (n *Node) OpenFile(ctx context.Context, req *dnpb.ReadRequest) (*dnpb.ReadR
 	}
 	return resp, f, nil
 }
+
+// LocalAndIdle implements client.LocalBlocks.
+func (n *Node) LocalAndIdle() bool { return n.rpc.Local() && n.rpc.Idle() }

@@ -17,6 +17,9 @@ package stripe
 
 import (
 	"encoding/binary"
+	"io"
+	"net"
+	"slices"
 
 	"github.com/klauspost/reedsolomon"
 
@@ -84,30 +87,26 @@ func Room(s ompb.Scheme, n int, trailer []byte) int {
 	return s.Shards() * (int(CellsLength(s, uint64(n))) + len(trailer))
 }
 
-// Cut returns what each shard gets of a stripe of n bytes: its cell, and then the trailer, which is empty unless the
-// stripe is the last one. The bytes are the first n of parts. The results are slices of mem.
+// Cut returns what each shard gets of n bytes that begin with a stripe: its cells, and then the trailer, which is empty
+// unless the bytes end the block. The bytes are the first n of parts. The results are slices of mem.
 func Cut(s ompb.Scheme, parts [][]byte, n int, trailer, mem []byte) ([][]byte, error) {
 	size := int(CellsLength(s, uint64(n)))
 	cells, out := make([][]byte, s.Shards()), make([][]byte, s.Shards())
-	var part []byte
 	for i := range out {
 		out[i], mem = mem[:size+len(trailer)], mem[size+len(trailer):]
 		cells[i] = out[i][:size]
 		copy(out[i][size:], trailer)
-		rest := cells[i]
-		for len(rest) > 0 && n > 0 {
-			if len(part) == 0 {
-				part, parts = parts[0], parts[1:]
-			}
-			done := copy(rest, part[:min(n, len(part))])
-			rest, part, n = rest[done:], part[done:], n-done
-		}
-		if i < s.Data {
-			clear(rest)
-		}
 	}
 	if size == 0 {
 		return out, nil
+	}
+	data := io.LimitReader(new(net.Buffers(slices.Clone(parts))), int64(n))
+	for at := 0; at < size; at += Cell {
+		for _, shard := range cells[:s.Data] {
+			cell := shard[at:min(at+Cell, size)]
+			filled, _ := io.ReadFull(data, cell) // the only error is the end of the data
+			clear(cell[filled:])
+		}
 	}
 	code, err := newCode(s)
 	if err == nil {

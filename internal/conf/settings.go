@@ -397,9 +397,9 @@ var keys = []Key{
 		Doc: "Address of the gateway's health, metrics and configuration pages."},
 	{Name: "ozone.scm.block.size", Kind: KindSize, Default: "256MB", Min: "1MB", Max: "2GB", Unstable: true,
 		Doc: "Largest block of an object."},
-	{Name: "ozone.scm.chunk.size", Kind: KindSize, Default: "1MB", Min: "256KB", Max: "4MB", Unstable: true,
+	{Name: "ozone.scm.chunk.size", Kind: KindSize, Default: "4MB", Min: "256KB", Max: "4MB", Unstable: true,
 		Doc: "Maximum size of one read or write of a block, a multiple of 256 KB. " +
-			"Small objects, and the first 8 MB of large ones, use 1 MB at most. (Ozone's default is 4MB.)"},
+			"Small objects, and the first 8 MB of large ones, use 1 MB at most."},
 	{Name: "ozone.scm.container.size", Kind: KindSize, Default: "5GB", Min: "1MB", Max: "1TB", Unstable: true,
 		Doc: "Size of a container. A shard of an encoded one takes at most a fiftieth of its disk, or 8 MB."},
 	{Name: "ozone.scm.dead.node.interval", Kind: KindDuration, Default: "2m",

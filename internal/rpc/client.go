@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,7 +69,7 @@ type Client struct {
 
 	control *slot
 	bulk    []*slot
-	next    atomic.Uint32 // where the search for a bulk slot starts
+	local   atomic.Bool // the latest connection led to this machine
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -93,6 +94,15 @@ func NewClient(addr string, o ClientOptions) *Client {
 // Addr returns the address that was passed to NewClient.
 func (c *Client) Addr() string { return c.addr }
 
+// Local reports whether the server has an address of this machine. It returns false before the first connection.
+func (c *Client) Local() bool { return c.local.Load() }
+
+// Idle reports whether no call is running.
+func (c *Client) Idle() bool {
+	busy := func(s *slot) bool { return s.calls.Load() > 0 }
+	return !busy(c.control) && !slices.ContainsFunc(c.bulk, busy)
+}
+
 // Call sends req to method and decodes the response into resp. An error of the handler keeps
 // its ozerr code. A lost connection or a failed dial is ozerr.Unavailable. If ctx ends
 // first, the error is ozerr.Timeout or ozerr.Canceled.
@@ -113,16 +123,10 @@ func (c *Client) CallBulk(ctx context.Context, method string, req proto.Message,
 	return c.do(ctx, s, method, req, in, resp, buf)
 }
 
-// bulkSlot returns the bulk connection with the fewest calls.
+// bulkSlot returns the first bulk connection with the fewest calls. A single transfer therefore stays on one
+// connection, whose congestion window has grown.
 func (c *Client) bulkSlot() *slot {
-	first := int(c.next.Add(1))
-	best := c.bulk[first%len(c.bulk)]
-	for i := 1; i < len(c.bulk); i++ {
-		if s := c.bulk[(first+i)%len(c.bulk)]; s.calls.Load() < best.calls.Load() {
-			best = s
-		}
-	}
-	return best
+	return slices.MinFunc(c.bulk, func(a, b *slot) int { return cmp.Compare(a.calls.Load(), b.calls.Load()) })
 }
 
 func (c *Client) do(ctx context.Context, s *slot, method string, req proto.Message, in []byte, resp proto.Message,
@@ -266,6 +270,7 @@ func (c *Client) open(ctx context.Context) (*clientConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.local.Store(sameHost(nc.LocalAddr(), nc.RemoteAddr()))
 	conn := newClientConn(c, nc)
 	if c.opts.Greet == nil {
 		return conn, nil

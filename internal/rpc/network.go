@@ -21,3 +21,10 @@ func (TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", 
 func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
+
+// sameHost reports whether two addresses differ at most in their ports.
+func sameHost(a, b net.Addr) bool {
+	hostA, _, errA := net.SplitHostPort(a.String())
+	hostB, _, errB := net.SplitHostPort(b.String())
+	return errA == nil && errB == nil && hostA == hostB
+}

@@ -599,3 +599,22 @@ func TestGreeting(t *testing.T) {
 		t.Errorf("%d greetings", greetings)
 	}
 }
+
+func TestLocalAndIdle(t *testing.T) {
+	server := startServer(t)
+	c := startClient(t, server.addr, ClientOptions{})
+	ctx, cancel := context.WithCancel(t.Context())
+	var calling sync.WaitGroup
+	calling.Go(func() { _ = c.Call(ctx, "hang", &commonpb.Node{}, &commonpb.Node{}) })
+	<-server.hanging
+	if !c.Local() || c.Idle() {
+		t.Errorf("during a call on loopback: local %v, idle %v", c.Local(), c.Idle())
+	}
+	cancel()
+	if calling.Wait(); !c.Idle() {
+		t.Error("the client is busy after its only call")
+	}
+	if sameHost(&net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2)}) {
+		t.Error("another machine counts as local")
+	}
+}

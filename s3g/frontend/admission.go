@@ -23,10 +23,11 @@ func streamBytes() int64 {
 	return int64(c.Window+2) * int64(c.ChunkSize)
 }
 
-// largeBytes returns how much more memory a body needs if the client transfers it in large chunks.
+// largeBytes returns how much more memory a body needs if the client transfers it in large chunks. Such
+// a transfer holds one more chunk, because it reads two pieces at once or keeps the rest of a stripe.
 func largeBytes() int64 {
 	c := client.DefaultConfig()
-	return int64(c.Window+2) * int64(c.LargeChunk-c.ChunkSize)
+	return int64(c.Window+3)*int64(c.LargeChunk) - streamBytes()
 }
 
 // LargeTransfers returns how many objects the client may transfer with large chunks at the same
