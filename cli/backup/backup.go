@@ -28,7 +28,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
 	return cli.NewGroup("backup", "Back up the whole store, and restore it",
 		`A backup has everything: objects, versions, soft-deleted objects, users, policies and keys. It
 is encrypted with the password in OZONE_BACKUP_PASSWORD. Its repository is a folder, or a bucket
-of any S3 store: https://KEY:SECRET@HOST/BUCKET/PREFIX.
+of another S3 store: https://KEY:SECRET@HOST/BUCKET/PREFIX. Cloud providers are untested.
 
 A store that is started with OZONE_BACKUP_TO=REPOSITORY adds a restore point to its backup every
 minute. "ozone backup run" adds one now.

@@ -12,7 +12,7 @@ import (
 )
 
 const importHelp = `Copy buckets from another S3 store: MinIO, AWS, Ceph and others. Without bucket names, all
-buckets are copied.
+buckets are copied. AWS and Ceph are untested as sources.
 
   ozone s3 import --from http://minio:9000 --access-key minioadmin < secret.txt
   ozone s3 import --from https://s3.eu-central-1.amazonaws.com --access-key AKIA… photos videos

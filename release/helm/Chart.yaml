@@ -1,6 +1,6 @@
 apiVersion: v2
 name: ozone
-description: Mini Ozone, an S3 object store
+description: Mini Ozone, an S3 object store. This chart is untested in a real Kubernetes cluster.
 type: application
 # Both are the version of the programs. `make dist` sets them.
 version: 0.0.0

@@ -1,3 +1,5 @@
+# This chart is untested in a real Kubernetes cluster.
+
 # Any setting of docs/configuration.md, such as mini.s3g.region: eu-central-1. Put true, false and numbers in quotes.
 settings: {}
 
