@@ -58,6 +58,8 @@ created if necessary. If it is the only one, empty folders in it become buckets.
   MINIO_REGION, MINIO_DOMAIN            region of new buckets; domains for bucket.domain addresses
   MINIO_STORAGE_CLASS_STANDARD=EC:2     parity shards of erasure coding; also ..._RRS
   MINIO_KMS_SECRET_KEY=name:BASE64      key for server-side encryption
+  MINIO_IDENTITY_OPENID_CONFIG_URL=URL  with ..._CLIENT_ID and ..._CLIENT_SECRET: single sign-on;
+                                        only Dex has been tested
   MINIO_NOTIFY_WEBHOOK_ENABLE_ID=on     with ..._ENDPOINT_ID: target of bucket notifications;
                                         also NATS, KAFKA, AMQP and MQTT`,
 		Args: cobra.ArbitraryArgs,
