@@ -1,5 +1,5 @@
-# Three oms, five datanodes and two S3 gateways. One of each may fail without the loss of
-# an acknowledged write. If the leader of the oms fails, writes stop for about a second.
+# Three metadata servers, five datanodes and two S3 gateways. One of each may fail without the loss of
+# an acknowledged write. If the leader of the metadata servers fails, writes stop for about a second.
 #
 #   docker-compose up -d                          builds the image if there is none, and starts
 #   make up-ha                                    the same with the Go of this machine
@@ -8,7 +8,7 @@
 #   docker-compose down --volumes                 stops and deletes all data
 #
 # S3 is at http://localhost:9878 and http://localhost:9879. Use a load balancer, or give
-# clients both addresses. The pages of the oms are at http://localhost:9874, 9875 and 9876.
+# clients both addresses. The pages of the metadata servers are at http://localhost:9874, 9875 and 9876.
 # To survive the loss of a machine, run the containers on several machines, with the same
 # settings.
 #

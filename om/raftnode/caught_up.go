@@ -39,14 +39,15 @@ func (n *Node) CaughtUp() error {
 	first, highest := n.trans.commits.first.Load(), n.trans.commits.highest.Load()
 	switch {
 	case first == 0:
-		return errors.New("this om is waiting for the metadata of the leader")
+		return errors.New("this metadata server is waiting for the metadata of the leader")
 	case n.raft.AppliedIndex() < first || n.Applied()+promoteLag < highest:
-		return fmt.Errorf("this om is catching up: it is at entry %d, and the leader at %d", n.Applied(), highest)
+		return fmt.Errorf("this metadata server is catching up: it is at entry %d, and the leader at %d",
+			n.Applied(), highest)
 	case !slices.ContainsFunc(n.Roles(), func(r Role) bool { return r.ID == n.cfg.ID && r.Voter }):
-		return errors.New("this om has no vote yet")
+		return errors.New("this metadata server has no vote yet")
 	}
 	if _, err := os.ReadFile(filepath.Join(n.cfg.Dir, idFile)); err != nil { // an idle om would not notice
-		return fmt.Errorf("this om has lost its folder or its disk: %w", err)
+		return fmt.Errorf("this metadata server has lost its folder or its disk: %w", err)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 
 // ErrDamaged means that the stored state is not what was written. Such a node must not vote.
 // It rejoins its group with an empty directory.
-var ErrDamaged = errors.New("the state of this om is damaged")
+var ErrDamaged = errors.New("the state of this metadata server is damaged")
 
 // damage adds ErrDamaged to an error of opening the state, unless the environment caused it:
 // an unreadable disk, missing permissions, or a directory in use.

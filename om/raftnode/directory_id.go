@@ -18,7 +18,7 @@ import (
 // idFile is the file in a node's directory that holds three lines: the format, the node's id, and their CRC32C.
 const idFile = "om.id"
 
-var errDamagedID = errors.New(idFile + " is damaged; a start of the om writes it again")
+var errDamagedID = errors.New(idFile + " is damaged; a start of the metadata server writes it again")
 
 func formatLine() string { return fmt.Sprintln("format", dataformat.Version) }
 

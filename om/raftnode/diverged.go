@@ -18,14 +18,15 @@ import (
 
 // ErrDiverged means that the state of this node is not that of the other nodes, and never will be. It rejoins the group
 // with an empty directory.
-var ErrDiverged = errors.New("the metadata of this om differs from that of the others")
+var ErrDiverged = errors.New("the metadata of this metadata server differs from that of the others")
 
 // wentBack is the reason for ErrDiverged if this node has applied changes that the other nodes do not have.
 //
 // Raft rules this out as long as every node keeps what it has acknowledged. But a majority can be rolled back to
 // older copies of its disks while another node is off. Both histories then have entries with the same indexes.
 // Their terms differ, because a group that starts again begins with a term of its own (newTerm).
-const wentBack = "they went back to older metadata and have gone on from it, so changes that only this om has are lost"
+const wentBack = "they went back to older metadata and have gone on from it, " +
+	"so changes that only this metadata server has are lost"
 
 // These files contain the reason why the state beside them must not be used until it is recovered.
 const (

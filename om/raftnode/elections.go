@@ -43,7 +43,7 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 	case *raft.TimeoutNowRequest:
 		if !n.electable(n.raft.LastIndex()) {
 			rpc.Respond(&raft.TimeoutNowResponse{RPCHeader: header},
-				errors.New("this om lacks acknowledged changes and cannot lead"))
+				errors.New("this metadata server lacks acknowledged changes and cannot lead"))
 			return true
 		}
 	}

@@ -109,7 +109,7 @@ func decodeRequests(release ompb.Release, level uint32, bodies [][]byte) ([]*omp
 }
 
 // errTooOld means that a newer version of om has written the state. It is not damaged.
-var errTooOld = errors.New("this version of om is too old for its metadata")
+var errTooOld = errors.New("this version of the metadata server is too old for its metadata")
 
 // checkLevel returns errTooOld if the release does not support the feature level.
 func checkLevel(release ompb.Release, level uint32) error {

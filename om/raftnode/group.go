@@ -51,10 +51,11 @@ func (n *Node) Group() (Group, error) {
 // is slow or down at the wrong moment, and then loses acknowledged changes without any error.
 func (n *Node) Admit(ctx context.Context, p Peer) error {
 	if p.ID == n.cfg.ID {
-		return ozerr.New(ozerr.InvalidArgument, "%s is the leader itself: two oms have the same ozone.om.node.id", p.ID)
+		return ozerr.New(ozerr.InvalidArgument,
+			"%s is the leader itself: two metadata servers have the same ozone.om.node.id", p.ID)
 	}
 	if p.ID == "" || p.RaftAddress == "" {
-		return ozerr.New(ozerr.InvalidArgument, "an om that joins needs an id and an address for its peers")
+		return ozerr.New(ozerr.InvalidArgument, "a metadata server that joins needs an id and an address for its peers")
 	}
 	return n.reconfigure(ctx, func(c raft.Configuration, index uint64) error {
 		for _, s := range c.Servers {

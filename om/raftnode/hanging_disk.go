@@ -23,7 +23,7 @@ func (n *Node) stallLoop() {
 		d := watch.check(n.logs.age(), n.logs.writing.Load())
 		silent := d >= n.cfg.StallSilence && !n.alone()
 		if n.trans.muted.Swap(silent) && !silent {
-			n.log.Warn().Msg("the write of the raft log has ended; this om talks to its peers again")
+			n.log.Warn().Msg("the write of the raft log has ended; this metadata server talks to its peers again")
 		}
 		if d >= n.cfg.StallSilence && !logged {
 			n.log.Error().Dur("for", d).Bool("silent", silent).Msg("a write of the raft log hangs")

@@ -172,7 +172,7 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		return nil
 	}
 	if n.alone() {
-		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other om can lead", n.cfg.ID)
+		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 	var f raft.Future
 	if id == "" {

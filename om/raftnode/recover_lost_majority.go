@@ -104,7 +104,7 @@ func onlyMember(id string) raft.Configuration {
 func withStores(dir string, use func(*Node, storedState) error) (err error) {
 	id, err := readID(dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s is not the metadata directory of an om: %w", dir, err)
+		return fmt.Errorf("%s is not the metadata directory of a metadata server: %w", dir, err)
 	} else if err != nil {
 		return err
 	}

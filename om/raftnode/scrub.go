@@ -135,7 +135,7 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	case n.isFatal(err):
 		n.cfg.Fatal(err)
 	case errors.Is(err, ErrCorruptLog):
-		n.log.Error().Err(err).Msg("the next start may fail: make a backup of this om now")
+		n.log.Error().Err(err).Msg("the next start may fail: make a backup of this metadata server now")
 	case err != nil && n.ctx.Err() == nil:
 		n.log.Warn().Err(err).Msg("could not verify the state, will retry")
 	}

@@ -119,8 +119,9 @@ func noVote(path string, first, second error) error {
 	if errors.Is(first, errBallot) && errors.Is(second, errBallot) {
 		return fmt.Errorf("%w: both copies of the vote in %s: %w", ErrDamaged, path, first)
 	}
-	return fmt.Errorf("no good copy of the vote in %s (%w; %w): the disk fails. Start this om on another disk: with "+
-		"an empty directory if the other oms have a leader, or with a copy of this directory if there are no others",
+	return fmt.Errorf("no good copy of the vote in %s (%w; %w): the disk fails. Start this metadata server on "+
+		"another disk: with an empty directory if the other metadata servers have a leader, "+
+		"or with a copy of this directory if there are no others",
 		path, first, second)
 }
 

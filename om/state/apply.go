@@ -40,8 +40,8 @@ func (c *call) actor() string { return cmp.Or(c.req.Actor, c.req.User) }
 func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 	h, op, ok := changes.find(req)
 	if !ok {
-		panic(fmt.Sprintf("state: entry %d has an operation that this om does not know (%T): "+
-			"install the version of the other oms", index, req.Op))
+		panic(fmt.Sprintf("state: entry %d has an operation that this metadata server does not know (%T): "+
+			"install the version of the other metadata servers", index, req.Op))
 	}
 	c := &call{tx: tx, index: index, req: req}
 	if first, ok := c.firstResponse(); ok {

@@ -16,10 +16,10 @@ import (
 
 // ErrCorrupt means that the files are damaged, or lack data that the checkpoint covers. The om
 // must not vote with them. It must start with an empty directory and rejoin its group.
-var ErrCorrupt = errors.New("om metadata is corrupt")
+var ErrCorrupt = errors.New("the metadata is corrupt")
 
 // ErrLocked means that another process (or DB) uses the directory.
-var ErrLocked = errors.New("om metadata directory is in use")
+var ErrLocked = errors.New("the metadata directory is in use")
 
 // position is a place in the raft log.
 type position struct{ index, term uint64 }

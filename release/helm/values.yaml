@@ -47,13 +47,13 @@ ingress:
     nginx.ingress.kubernetes.io/proxy-buffering: "off"
     nginx.ingress.kubernetes.io/proxy-read-timeout: "300"
 
-# Three oms keep the metadata. `pod` can have nodeSelector, tolerations, affinity and priorityClassName.
+# Three metadata servers keep the metadata. `pod` can have nodeSelector, tolerations, affinity and priorityClassName.
 om:
   storage: 20Gi
   storageClass: "" # that of the cluster; this cannot be changed later
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
   pod: {}
-  # Stops the oms and starts a pod with the volume of the first, to restore a backup: docs/kubernetes.md.
+  # Stops the metadata servers and starts a pod with the volume of the first, to restore a backup: docs/kubernetes.md.
   repair: false
 
 # Datanodes keep three copies of all data. Local disks are best for them.
