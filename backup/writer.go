@@ -166,7 +166,7 @@ func (w *Writer) refuseOwnBucket(ctx context.Context) error {
 		return o.ETag
 	})
 	if inside {
-		return fmt.Errorf("%s is in this store itself: choose another place", w.at)
+		return fmt.Errorf("%s is in this store itself: choose another backup repository", w.at)
 	}
 	return err
 }
@@ -187,10 +187,11 @@ func (w *Writer) checkOwner(ctx context.Context, points []Point) (*Loaded, error
 	case err != nil || newest == nil:
 		return nil, err
 	case newest.Files[0].Cluster != state.Cluster:
-		return nil, fmt.Errorf("%s %w: restore it, or choose an empty place", w.at, errOtherWriter)
+		return nil, fmt.Errorf("%s %w: restore it, or choose an empty backup repository", w.at, errOtherWriter)
 	case newest.chain.recovery > state.Recovery:
 		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s, and resumed. Stop this store, "+
-			"or give it an empty place", w.at, errOtherWriter, newest.Recovery().UTC().Format(time.RFC3339))
+			"or give it an empty backup repository", w.at, errOtherWriter,
+			newest.Recovery().UTC().Format(time.RFC3339))
 	}
 	return newest, nil
 }

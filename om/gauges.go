@@ -122,7 +122,7 @@ func (g gauges) redundancy() {
 	g.ofLeader("unhealthy_replicas", "Damaged replicas and shards on living datanodes (leader).", nil,
 		func(t *leaderState) int { return t.repair.UnhealthyReplicas() })
 	g.ofLeader("missing_objects",
-		"Objects, past versions and parts with a block that no reachable datanode has; "+
+		"Objects, soft-deleted objects and parts with a block that no reachable datanode has; "+
 			"counting stops at 100,000 objects (leader).",
 		nil, func(t *leaderState) int { return t.repair.MissingObjectCount() })
 	g.ofLeader("unknown_containers",

@@ -116,7 +116,7 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 		return nil, err
 	}
 	if err := s.loadTerm(t); err != nil {
-		return nil, fmt.Errorf("load the tables: %w", err)
+		return nil, fmt.Errorf("load the metadata database: %w", err)
 	}
 	if err := t.tokens.Renew(ctx); err != nil {
 		return nil, err

@@ -160,7 +160,8 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"The metadata is being copied",
 		"A disk with a copy was lost or slow, so another disk gets one.",
 		"Nothing. If it lasts, the log of the server says why.")
-	add(s.om.displaced(), "tables-displaced", ompb.Problem_WARNING, "The tables are not in the folder for metadata",
+	add(s.om.displaced(), "tables-displaced", ompb.Problem_WARNING,
+		"The metadata database is not in the folder for metadata",
 		"That folder could not be used, so the metadata server keeps its database on a disk for data, "+
 			"which may be slower.",
 		"Check its disk, then restart the server.", s.c.opts.TablesDir)

@@ -30,7 +30,7 @@ type tablesPlace struct {
 
 var (
 	errNoDisk     = errors.New("no disk works")
-	errTablesFull = errors.New("the disk of its tables is full, so they move to another")
+	errTablesFull = errors.New("the disk of the metadata database is full, so the database moves to another disk")
 )
 
 // choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
@@ -102,7 +102,7 @@ func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 			return errTablesFull
 		}
 		if err != nil && ctx.Err() == nil {
-			return fmt.Errorf("the disk of its tables is lost: %w", err)
+			return fmt.Errorf("the disk of the metadata database is lost: %w", err)
 		}
 	}
 	return nil

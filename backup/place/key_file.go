@@ -106,7 +106,8 @@ func (p *Place) createKey(ctx context.Context, password string) (err error) {
 	case err != nil:
 		return err
 	case len(files) > 0:
-		return errors.New(`it has no file "key", but is not empty: put that file back, or choose an empty place`)
+		return errors.New(`it has no file "key", but is not empty: put that file back, ` +
+			"or choose an empty backup repository")
 	}
 	p.keys = [][]byte{key}
 	return p.writeKey(ctx, keyFile, keyCopy)

@@ -96,7 +96,7 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 		`the last restore point up to this time, such as "2 hours ago"`)
 	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
 	f.StringVar(&r.wish.Name, "point", "", "the restore point with this `name`, as \"ozone backup list\" shows it")
-	f.BoolVar(&r.Incomplete, "incomplete", false, "restore a point although some of its objects are missing")
+	f.BoolVar(&r.Incomplete, "incomplete", false, "use a restore point although some of its objects are missing")
 	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
 	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
 	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")

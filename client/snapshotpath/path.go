@@ -156,7 +156,7 @@ func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...s
 		}
 		if past, err := f.exists(ctx, s, bucket); past || err != nil {
 			return cmp.Or(err, error(ozerr.New(ozerr.InvalidRequest,
-				"%s shows the past of the bucket, which cannot be changed", f.Prefix)))
+				"%s shows an earlier state of the bucket, which cannot be changed", f.Prefix)))
 		}
 		checked = f
 	}

@@ -47,7 +47,7 @@ func (d *disk) giveWay(ctx context.Context) error {
 	if !d.hasClients() || past < backgroundTurn || ticks.Sleep(ctx, time.Second-past) {
 		return nil
 	}
-	return ozerr.Ended(ctx, "giving way to clients")
+	return ozerr.Ended(ctx, "waiting for client requests to finish")
 }
 
 // prefetchRun brings a whole run into the page cache when a background read asks for its beginning, and the disk has

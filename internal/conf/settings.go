@@ -88,9 +88,9 @@ var keys = []Key{
 	{Name: "mini.backup.from", Kind: KindString, Default: "", Env: "OZONE_BACKUP_FROM", Secret: true,
 		Doc: "The backup from which a restored store reads its objects, if that is not mini.backup.to."},
 	{Name: "mini.backup.interval", Kind: KindDuration, Default: "1m", Min: "1s",
-		Doc: "How often the backup gets a new point, if the store has changed."},
+		Doc: "How often the backup gets a new restore point, if the store has changed."},
 	{Name: "mini.backup.keep", Kind: KindDuration, Default: "30d", Min: "1m", Max: "3650d",
-		Doc: "How long the points of the backup are kept. Object lock protects its files for twice as long. " +
+		Doc: "How long restore points are kept. Object lock protects their files for twice as long. " +
 			"If it is not set, an existing backup keeps a longer value that it was last written with."},
 	{Name: "mini.backup.password", Kind: KindString, Default: "", Env: "OZONE_BACKUP_PASSWORD", Secret: true,
 		Doc: "The password of the backup. Nothing can be restored without it."},
@@ -105,7 +105,7 @@ var keys = []Key{
 		Doc: "A closed container is rewritten only if it has at least this many dead bytes."},
 	{Name: "mini.datanode.copy.bytes.per.second", Kind: KindSize, Default: "0", Min: "0",
 		Doc: "Maximum number of bytes per second that a datanode copies for repairs and compaction; 0: no limit. " +
-			"In any case, this work gives way to the clients of a disk."},
+			"In any case, client requests to a disk have priority over this work."},
 	{Name: "mini.datanode.dir.slots", Kind: KindBool, Default: "false",
 		Doc: "Use the first free subdirectory slot-N of hdds.datanode.dir, " +
 			"so that several datanodes in containers can share a volume."},

@@ -190,7 +190,7 @@ func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
 	case key[0] == volumeTable:
 		return "the number of buckets in /" + key[1:], &ompb.CounterMend{Row: &ompb.CounterMend_Volume{Volume: key[1:]}}
 	case key[0] == historyTable:
-		return "the number of past versions in " + p.names.bucket(number(row)),
+		return "the number of soft-deleted objects in " + p.names.bucket(number(row)),
 			&ompb.CounterMend{Row: &ompb.CounterMend_History{History: number(row)}}
 	case len(row) == 1+idSize && row[0] == 'b':
 		return "the number of objects in " + p.names.bucket(number(row[1:])), usage

@@ -25,7 +25,7 @@ func (n bucketNames) object(bucket uint64, key []byte, versionID string) string 
 }
 
 func (n bucketNames) pastVersion(bucket uint64, key []byte) string {
-	return n.object(bucket, key, "") + " (past version)"
+	return n.object(bucket, key, "") + " (soft-deleted object)"
 }
 
 func (n bucketNames) part(bucket uint64, key []byte) string {

@@ -85,7 +85,7 @@ func (p *pass) pastVersion(row, value []byte) error {
 	}
 	name := func() string { return p.names.pastVersion(bucket, key) }
 	if p.buckets[bucket] == nil {
-		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a past version does not exist"), name())
+		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist"), name())
 	}
 	p.expectRow(rowKey(removalTable, row[:idSize], position), key, name, nil)
 	p.version(v, bodies, rowKey(pastReference, row[:idSize], position), name)

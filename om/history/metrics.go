@@ -15,15 +15,15 @@ func newMetrics(r prometheus.Registerer, node Log) *metrics {
 		return g
 	}
 	m := &metrics{
-		objects:   gauge("ozone_om_history_objects", "Past versions that undo windows and snapshots keep."),
-		bytes:     gauge("ozone_om_history_bytes", "Sizes of the past versions, without replicas."),
+		objects:   gauge("ozone_om_history_objects", "Soft-deleted objects that undo windows and snapshots keep."),
+		bytes:     gauge("ozone_om_history_bytes", "Sizes of the soft-deleted objects, without replicas."),
 		snapshots: gauge("ozone_om_history_snapshots", "Snapshots of buckets."),
 		forks:     gauge("ozone_om_history_copying_forks", "Forks whose keys are still being copied."),
 		massChanges: gauge("ozone_om_history_mass_changes",
 			"Series of deletions and overwrites in the last hour that have changed a third of a bucket or more."),
 		expired: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ozone_om_history_expired_total",
-			Help: "Past versions that were dropped because of their age, a budget, or a lack of space.",
+			Help: "Soft-deleted objects that were dropped because of their age, a budget, or a lack of space.",
 		}, []string{"reason"}),
 	}
 	r.MustRegister(m.expired)

@@ -218,7 +218,7 @@ type shortage struct {
 func (s *Service) noteShortage(where string) {
 	if s.Shortage() != where {
 		s.log.Warn().Str("short_of_space", where).
-			Msg("the undo window shrinks: past versions are dropped early")
+			Msg("the undo window shrinks: soft-deleted objects are evicted early")
 	}
 	s.shortage.Store(&shortage{time.Now(), where})
 }

@@ -99,7 +99,7 @@ func (n *Node) openJournal() (m storedState, err error) {
 		return m, err
 	}
 	if newest := n.fsm.db.Newest(); newest > last {
-		err := fmt.Errorf("the journal ends at entry %d, but the tables in %s have rows of entry %d; "+
+		err := fmt.Errorf("the journal ends at entry %d, but the metadata database in %s has rows of entry %d; "+
 			"if the disks were put back to an earlier time on purpose, delete that folder", last, n.cfg.Dir, newest)
 		return m, errors.Join(err, n.Refuse(err))
 	}
@@ -140,7 +140,8 @@ func (n *Node) openCache(base uint64) (err error) {
 		if _, _, again := table.Import(dir, &baseReader{journal: n.cfg.Journal, previous: true}, opts); again != nil {
 			return err
 		}
-		n.log.Error().Err(err).Msg("the newest base cannot be used, so the tables are built from the one before")
+		n.log.Error().Err(err).
+			Msg("the newest base of the journal cannot be used, so the metadata database is built from the one before")
 	}
 	n.fsm, err = openFSM(dir, opts, n.cfg.Release)
 	return err

@@ -76,7 +76,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 		add(ompb.Finding_NOTE, "a table was damaged on the disk, and is written again")
 	}
 	if n.logs.dropped.Load() != dropped {
-		add(ompb.Finding_NOTE, "the log had a damaged entry, which the tables do not need any more")
+		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
 	}
 	switch {
 	case n.hasOnlyCopy() && (errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)):

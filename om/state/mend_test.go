@@ -165,7 +165,7 @@ func TestCheckNamesDamageAndMendsIt(t *testing.T) {
 		mended      bool
 	}{
 		"reference of a version": {deleteFirst(table.References, table.BlockKey(1, 1)), check.KindReferences, "/vol/bkt/copy", true},
-		"reference of the past":  {deleteFirst(table.References, table.BlockKey(1, 2)), check.KindReferences, "/vol/bkt/deleted (past", true},
+		"reference of the past":  {deleteFirst(table.References, table.BlockKey(1, 2)), check.KindReferences, "/vol/bkt/deleted (soft-deleted", true},
 		"reference of a part":    {deleteFirst(table.References, table.BlockKey(1, 3)), check.KindReferences, "/vol/bkt/open (unfinished", true},
 		"block row":              {deleteFirst(table.Blocks, table.BlockKey(1, 164)), check.KindReferences, "/vol/bkt/large", true},
 		"low count":              {setBlockRow(1, blockRow{1, 10, 1}), check.KindReferences, "/vol/bkt/plain", true},

@@ -229,7 +229,7 @@ func droppedResponse(d *ompb.Dropped) *ompb.Response {
 func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) bool {
 	v := table.Past.Get(c.tx, p.row())
 	if v == nil {
-		c.tx.Corrupt("a past version is missing")
+		c.tx.Corrupt("a soft-deleted object is missing")
 		return false
 	}
 	c.moved = 0

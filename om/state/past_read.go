@@ -17,7 +17,7 @@ func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.
 		return c.existingObject(b, key, id)
 	}
 	if id != "" {
-		return nil, ozerr.New(ozerr.InvalidArgument, "a request for the past cannot have a version id")
+		return nil, ozerr.New(ozerr.InvalidArgument, "a request for an earlier state cannot have a version id")
 	}
 	index, err := c.resolve(b, at)
 	if err != nil {

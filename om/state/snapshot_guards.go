@@ -32,7 +32,7 @@ func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) 
 	}
 	name, _, inside := strings.Cut(rest, "/")
 	if inside && table.Snapshots.Has(c.tx, table.ObjectKey(b.Id, name)) && c.checkFolderEmpty(b, name) == nil {
-		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows the past of the bucket, which cannot be changed",
+		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows an earlier state of the bucket, which cannot be changed",
 			snapshotRoot, name)
 	}
 	if why.undo { // the bucket has had this object before

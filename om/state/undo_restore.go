@@ -53,9 +53,9 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 	why, v, cur := c.cause(), c.toRestore(b, r), c.current(b, r.Key)
 	switch {
 	case v == nil && !r.Delete:
-		return ozerr.New(ozerr.HistoryExpired, "the past version no longer exists")
+		return ozerr.New(ozerr.HistoryExpired, "the soft-deleted object no longer exists")
 	case r.Noncurrent && (b.Versioning == "" || r.DeletedId != 0 || r.Delete), !r.Noncurrent && v.GetDeleteMarker():
-		return ozerr.New(ozerr.InvalidRequest, "the past version cannot be restored in this way")
+		return ozerr.New(ozerr.InvalidRequest, "the soft-deleted object cannot be restored in this way")
 	case r.Noncurrent && c.hasLostID(b, v):
 		return c.returnID(b, v)
 	case r.Noncurrent:

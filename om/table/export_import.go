@@ -54,7 +54,7 @@ func (t *Txn) Export(w io.Writer) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("export the tables: %w", err)
+		return fmt.Errorf("export the metadata database: %w", err)
 	}
 	out.Write(binary.BigEndian.AppendUint64([]byte{0}, rows))
 	if err := out.Flush(); err != nil {
@@ -91,7 +91,7 @@ func Import(dir string, r io.Reader, o Options) (index, term uint64, err error) 
 	}
 	p, err := importInto(dir, r, o)
 	if err != nil {
-		return 0, 0, errors.Join(fmt.Errorf("import tables: %w", err), os.RemoveAll(dir))
+		return 0, 0, errors.Join(fmt.Errorf("import the metadata database: %w", err), os.RemoveAll(dir))
 	}
 	return p.index, p.term, atomicfile.Sync(filepath.Dir(dir))
 }
@@ -185,7 +185,7 @@ func (s *summed) header() (p position, err error) {
 		return p, err
 	}
 	if string(b[:8]) != exportMagic {
-		return p, fmt.Errorf("%w: not an export of tables", ErrCorrupt)
+		return p, fmt.Errorf("%w: not an export of a metadata database", ErrCorrupt)
 	}
 	p = position{binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}
 	n, err := binary.ReadUvarint(s)

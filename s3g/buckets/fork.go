@@ -30,7 +30,7 @@ func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Re
 	o := client.ForkOptions{CreateBucketOptions: bucket, At: client.ParseMoment(moment)}
 	if !ValidName(name) || (hasMoment && o.At.IsZero()) || o.At.Time.After(r.Start) {
 		return s3err.Argument("x-amz-fork-source", request.Text(named),
-			"Name a bucket, or BUCKET@MOMENT with a snapshot or a past time such as 2026-12-22T10:05:00Z.")
+			"Name a bucket, BUCKET@SNAPSHOT, or BUCKET@TIME with a past time such as 2026-12-22T10:05:00Z.")
 	}
 	if values := r.Header[forkExpiresHeader]; values != nil {
 		seconds, err := strconv.ParseUint(values[0], 10, 31)

@@ -36,8 +36,9 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 	defer slow.Stop()
 	for _, o := range each(ctx, s.o.patience, false, places, s.findLabels) {
 		if maps.Copy(paths, o.value); errors.Is(o.err, errNoAnswer) {
-			s.o.Log.Warn().Str("place", o.Path).Msg("this place does not answer, so it was not searched. If it has " +
-				"disks of an earlier store in these folders, stop the server, empty the folders, and mount the disks")
+			s.o.Log.Warn().Str("path", o.Path).Msg("this path does not answer, so it was not searched for disks. " +
+				"If an earlier store used the server's folders and has disks at this path, " +
+				"stop the server, empty the folders, and mount the disks")
 		}
 	}
 	found := slices.DeleteFunc(slices.Sorted(maps.Values(paths)), func(path string) bool { return s.at(path) != nil })

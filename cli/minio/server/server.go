@@ -76,7 +76,8 @@ created if necessary. If it is the only one, empty folders in it become buckets.
 	f.StringVar(&o.ConsoleAddress, "console-address", "", "another `host:port` for browsers")
 	f.StringVarP(&o.certsDir, "certs-dir", "S", "",
 		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
-	f.StringVar(&o.TablesDir, "metadata-dir", "", "`folder` on an SSD for the tables of a store on several disks")
+	f.StringVar(&o.TablesDir, "metadata-dir", "",
+		"`folder` on an SSD for the metadata database, with several disks")
 	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
 	f.BoolVar(&o.json, "json", false, "print log lines as JSON")
 	return cmd

@@ -28,7 +28,7 @@ type Past struct {
 // the grants of an object to other users, because they can no longer be revoked.
 func (q *Question) decidePast() Decision {
 	if q.Caller == "" {
-		return deny("anonymous callers cannot read the past")
+		return deny("anonymous callers cannot read the history of a bucket")
 	}
 	present := *q
 	present.Past, present.private, present.Bucket.IgnorePublicACLs = nil, true, true
@@ -42,7 +42,7 @@ func (q *Question) decidePast() Decision {
 		return d
 	}
 	if older := present.ofVersions(); older.Denied() {
-		return deny("in the past: a policy denies %s", older.Action)
+		return deny("in the history: a policy denies %s", older.Action)
 	}
 	if q.Past.Folder != "" && present.deniedIn(q.Past.Folder) {
 		return deny("a policy denies it for %s", q.Past.Folder)
@@ -81,10 +81,10 @@ func (q Question) decideWithHistory() Decision {
 		ConditionKeys: q.ConditionKeys, Budget: q.Budget,
 	}
 	if d := history.Decide(); !d.Allowed {
-		return deny("the past needs %s: %s", ReadHistory, d.Reason)
+		return deny("reading the history needs %s: %s", ReadHistory, d.Reason)
 	}
 	d := q.Decide()
-	d.Reason = "in the past: " + d.Reason
+	d.Reason = "in the history: " + d.Reason
 	return d
 }
 
