@@ -26,17 +26,17 @@ const errIncomparable = refusal("the target has another ETag, and this command c
 var errDamaged = errors.New("the target has the object, but cannot return its content")
 
 // checkContent returns an error unless the object at the target has the content and the metadata of a version.
-func (v *verifier) checkContent(ctx context.Context, ours *version, there s3client.Version) error {
-	if !ours.sameForm(there) || (!there.HasID() && !ours.sameMetadata(there)) {
-		return ours.difference(there)
+func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3client.Version) error {
+	if !ours.sameForm(remote) || (!remote.HasID() && !ours.sameMetadata(remote)) {
+		return ours.difference(remote)
 	}
 	parts := ours.knownSums()
-	if ours.ETag != there.ETag && ours.Size > 0 {
+	if ours.ETag != remote.ETag && ours.Size > 0 {
 		if err := v.completeSums(ctx, ours, parts); err != nil {
 			return err
 		}
 	}
-	err := ours.readCopy(ctx, v.remote, there, parts)
+	err := ours.readCopy(ctx, v.remote, remote, parts)
 	if errors.Is(err, errDamaged) {
 		return fmt.Errorf(`%w; "ozone replicate resync" tries to replace it`, err)
 	}
@@ -44,21 +44,21 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, there s3clie
 }
 
 // readCopy reads all of an object at the target, and compares the parts that have an MD5 sum as their ETag.
-func (v *version) readCopy(ctx context.Context, remote *s3client.Client, there s3client.Version,
+func (v *version) readCopy(ctx context.Context, target *s3client.Client, remote s3client.Version,
 	parts []client.Part) error {
 	if v.Size == 0 {
 		return nil
 	}
-	request := there.Request(http.MethodGet, "")
+	request := remote.Request(http.MethodGet, "")
 	request.Header.Set("Accept-Encoding", "identity")
-	resp, err := remote.Do(ctx, request)
+	resp, err := target.Do(ctx, request)
 	if reportsDamage(err) {
 		return fmt.Errorf("%w (%s)", errDamaged, s3client.Describe(err))
 	} else if err != nil {
 		return fmt.Errorf("the copy at the target cannot be read: %w", err)
 	}
 	defer resp.Body.Close()
-	if there.DescribedBy(resp.Header).ETag != there.ETag {
+	if remote.DescribedBy(resp.Header).ETag != remote.ETag {
 		return errors.New("the object at the target has just been replaced")
 	}
 	for _, part := range parts {
@@ -66,10 +66,10 @@ func (v *version) readCopy(ctx context.Context, remote *s3client.Client, there s
 		case err != nil:
 			return fmt.Errorf("%w (%v)", errDamaged, err)
 		case part.ETag == "" || sum == part.ETag:
-		case there.ETag == v.ETag:
+		case remote.ETag == v.ETag:
 			return fmt.Errorf("%w (the bytes do not match the ETag)", errDamaged)
 		default:
-			return v.difference(there)
+			return v.difference(remote)
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 	if !found || !v.target.Covers(ref.Key, &o) {
 		return err
 	}
-	there, found, err := v.atTarget(ctx, ref)
+	remote, found, err := v.atTarget(ctx, ref)
 	ours := &version{Version: describeObject(o), stored: o}
 	hidden := s3client.Version{Key: ref.Key, Tagged: true} // any object that a delete marker may hide
 	switch {
@@ -40,12 +40,12 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 		return err
 	case !found && o.DeleteMarker && !o.Imported && v.mayHaveExpired(hidden, true):
 		// A lifecycle rule may have added the marker. checkCurrent looks at the object that it hides.
-	case !found || there.Marker != o.DeleteMarker:
+	case !found || remote.Marker != o.DeleteMarker:
 		return errLacking
 	case o.DeleteMarker:
 	default:
-		if err = v.checkContent(ctx, ours, there); err == nil {
-			err = v.checkAttributes(ctx, ours.Version, there)
+		if err = v.checkContent(ctx, ours, remote); err == nil {
+			err = v.checkAttributes(ctx, ours.Version, remote)
 		}
 	}
 	if err == nil && v.target.Versions && (o.Latest || o.DeleteMarker) {
@@ -55,16 +55,16 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 }
 
 // checkAttributes compares the tags and the locks.
-func (v *verifier) checkAttributes(ctx context.Context, ours, there s3client.Version) (err error) {
-	if len(ours.Tags) > 0 || there.Tagged {
-		if there.Tags, err = v.remote.ReadTags(ctx, there); err != nil {
+func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Version) (err error) {
+	if len(ours.Tags) > 0 || remote.Tagged {
+		if remote.Tags, err = v.remote.ReadTags(ctx, remote); err != nil {
 			return unanswered(err)
 		}
 	}
 	retention := ours.Retention.At(time.Now())
-	weaker := retention.Until.Sub(there.Retention.Until) >= time.Second ||
-		(retention.Mode == "COMPLIANCE" && there.Retention.Mode != retention.Mode)
-	if weaker || (ours.Held() && !there.Held()) || !maps.Equal(ours.Tags, there.Tags) {
+	weaker := retention.Until.Sub(remote.Retention.Until) >= time.Second ||
+		(retention.Mode == "COMPLIANCE" && remote.Retention.Mode != retention.Mode)
+	if weaker || (ours.Held() && !remote.Held()) || !maps.Equal(ours.Tags, remote.Tags) {
 		return errAttributes
 	}
 	return nil
@@ -103,25 +103,25 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	if _, found, err := v.atSource(ctx, ref); found || err != nil {
 		return err
 	}
-	there, found, err := v.atTarget(ctx, ref)
+	remote, found, err := v.atTarget(ctx, ref)
 	switch {
 	case !found:
 		return err
-	case there.Marker: // walkTarget has left out the markers that may have expired
+	case remote.Marker: // walkTarget has left out the markers that may have expired
 		return errSurplus
 	}
-	return v.unlessExpired(ctx, there, !v.target.Versions, errSurplus)
+	return v.unlessExpired(ctx, remote, !v.target.Versions, errSurplus)
 }
 
 // unlessExpired returns difference, unless an object of the target, with its tags, may have expired at the source.
-func (v *verifier) unlessExpired(ctx context.Context, there s3client.Version, current bool,
+func (v *verifier) unlessExpired(ctx context.Context, remote s3client.Version, current bool,
 	difference error) (err error) {
-	if there.Tagged {
-		if there.Tags, err = v.remote.ReadTags(ctx, there); err != nil {
+	if remote.Tagged {
+		if remote.Tags, err = v.remote.ReadTags(ctx, remote); err != nil {
 			return unanswered(err)
 		}
 	}
-	if v.mayHaveExpired(there, current) {
+	if v.mayHaveExpired(remote, current) {
 		return nil
 	}
 	return difference
@@ -129,15 +129,15 @@ func (v *verifier) unlessExpired(ctx context.Context, there s3client.Version, cu
 
 // mayHaveExpired reports whether a lifecycle rule of the source is due for a version of the target, taken as a current
 // version or as a noncurrent one. The deletions of such rules are not replicated.
-func (v *verifier) mayHaveExpired(there s3client.Version, current bool) bool {
+func (v *verifier) mayHaveExpired(remote s3client.Version, current bool) bool {
 	due := func(latest bool) bool {
-		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: there.Key, Size: uint64(there.Size),
-			Tags: there.Tags, TagsUnknown: there.Tagged && there.Tags == nil,
-			Modified: there.Date, DeleteMarker: there.Marker, Latest: latest, Only: latest,
-			NoncurrentSince: there.Date, Newer: math.MaxInt32}, expiration.Calendar{})
+		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: remote.Key, Size: uint64(remote.Size),
+			Tags: remote.Tags, TagsUnknown: remote.Tagged && remote.Tags == nil,
+			Modified: remote.Date, DeleteMarker: remote.Marker, Latest: latest, Only: latest,
+			NoncurrentSince: remote.Date, Newer: math.MaxInt32}, expiration.Calendar{})
 		return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
 	}
-	return due(current) || (there.Marker && due(true))
+	return due(current) || (remote.Marker && due(true))
 }
 
 // atSource looks up a version. A delete marker counts as found only if the target gets versions.
@@ -152,11 +152,11 @@ func (v *verifier) atSource(ctx context.Context, ref client.KeyRef) (_ client.Ob
 // atTarget looks up the copy of a version.
 func (v *verifier) atTarget(ctx context.Context, ref client.KeyRef) (_ s3client.Version, found bool, _ error) {
 	name := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key, ID: versionid.Dashed(ref.VersionID)}
-	there, err := v.remote.Head(ctx, name)
+	remote, err := v.remote.Head(ctx, name)
 	if err != nil && s3client.Status(err) != http.StatusNotFound {
-		return there, false, unanswered(err)
+		return remote, false, unanswered(err)
 	}
-	return there, err == nil, nil
+	return remote, err == nil, nil
 }
 
 func unanswered(err error) error {
