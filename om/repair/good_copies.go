@@ -165,8 +165,8 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 	if n.incomplete[c.Info.Id] != nil {
 		return complete
 	}
-	// If more members agree than can have missed a write, every block is on at least one of them. As their contents are
-	// equal, every block is then on all of them.
+	// At most mayHaveMissed members can lack the same block, so any larger group has each block on at least one member.
+	// If the members of such a group report the same content, each member therefore has all blocks.
 	for content, agreeing := range all {
 		if (agreeing == len(members) && !c.AllMayLackBlocks()) || witnesses[content] > n.mayHaveMissed(c) {
 			complete = append(complete, content)

@@ -54,8 +54,10 @@ func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.Accid
 	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents, ompb.LatestAccidents)
 }
 
-// addToAccident adds a removal at a raft index to the oldest accident that it fits, or begins a new one. A version that
-// was written during an accident belongs to a later one, because the undo of this one would not bring it back.
+// addToAccident adds the removal r, made at the given raft index, to the oldest matching accident, or begins a new
+// accident. An accident matches if it has the same user, has paused for at most accidentPause, and began after the
+// removed version was written. The last condition is needed because an undo returns to the start of the accident, and
+// would not restore an object that was written later. That condition does not apply to noncurrent versions.
 func addToAccident(list *ompb.AccidentList, r *ompb.Removal, index uint64) {
 	i := slices.IndexFunc(list.Accidents, func(a *ompb.Accident) bool {
 		existed := r.AddedIndex < a.FirstIndex || r.CurrentSince == index // the latter: a noncurrent version

@@ -21,9 +21,9 @@ import (
 
 // writeAgain is the advice for sites that disagree about the current object. It asks for no deletion at the target,
 // whose object may be the last copy, or one that a rule keeps on purpose.
-const writeAgain = "it was written there, or a rule that sends no deletions has kept it. If the target replicates to " +
-	"this bucket, wait there first. To make both alike, save what you need from the target, and then write the " +
-	"right object here"
+const writeAgain = "a client wrote the object at the target, or the object stayed because a rule sends no " +
+	"deletions. If the target replicates to this bucket, first wait until the target has sent its changes. " +
+	"To make both buckets agree, save what you need from the target, and then write the right object to this bucket"
 
 const (
 	errNewer  = refusal("the target has a newer object with other content or metadata: " + writeAgain)

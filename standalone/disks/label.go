@@ -68,9 +68,11 @@ type Former struct {
 	ID    string
 	Path  string `json:",omitempty"` // where it was seen last
 	Nodes []string
-	// Successor is the id of the disk that has taken its place, "" if an operator has removed it.
-	Successor string  `json:",omitempty"`
-	Until     version // a label newer than this shows that the disk has continued as a separate store
+	// Successor is the id of the replacement disk. It is empty if an operator removed this disk without a replacement.
+	Successor string `json:",omitempty"`
+	// Until is the newest version of the label that this store can have written to the disk. If the disk returns with
+	// a newer label, the disk has run as a separate store in the meantime.
+	Until version
 }
 
 func (s state) clone() state {
