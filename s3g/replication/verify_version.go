@@ -21,7 +21,7 @@ import (
 const (
 	errLacking = refusal(`the target lacks it or has other content: "ozone replicate resync" sends it`)
 	errSurplus = refusal("only the target has it: delete it there, or copy it here. If the target replicates to " +
-		"this bucket, wait there first")
+		"this bucket, first wait until the target has sent its changes")
 	errOtherCurrent = refusal("another version is current at the target: " + writeAgain)
 	errAttributes   = refusal("the target has other tags or weaker locks: set the right ones here")
 )
