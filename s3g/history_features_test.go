@@ -16,7 +16,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
 )
 
-// These tests show what undo, snapshots and forks mean for the other features; docs/limits.md describes it.
+// These tests show what undo, snapshots and forks mean for the other features.
+// docs/undo-reference.md and docs/limits.md describe it.
 
 // fork creates the bucket "fork" from a snapshot of "bucket".
 func (w *town) fork(snapshot string) {

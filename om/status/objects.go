@@ -25,7 +25,8 @@ func missingObjects(f *Facts) *ompb.Problem {
 			`"ozone admin container report" lists all of the objects.`
 	}
 	if f.Backup.GetLacking() {
-		advice += " If the restore has met damaged files, put good copies of them into the backup (docs/limits.md)."
+		advice += " If the restore has met damaged files, put good copies of them into the backup " +
+			"(docs/backup-repositories.md)."
 	}
 	return problem("objects-unreadable", ompb.Problem_ERROR, title,
 		"No reachable "+f.holder()+" has all of their data.", advice, f.Missing)
