@@ -215,7 +215,7 @@ func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
 			kept := from.put("key", "new")
 			from.settle(0)
 			from.remove("key", kept)
-			from.wantVerdict("save what you need from the target, and then write the right object here")
+			from.wantVerdict("save what you need from the target, and then write the right object to this bucket")
 			from.put("key", "old")
 			from.wantVerdict("")
 		})
