@@ -76,7 +76,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 		add(ompb.Finding_NOTE, "a table was damaged on the disk, and is written again")
 	}
 	if n.logs.dropped.Load() != dropped {
-		add(ompb.Finding_NOTE, "the log had a damaged entry, which the tables do not need any more")
+		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
 	}
 	switch {
 	case n.hasOnlyCopy() && (errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)):
@@ -135,7 +135,7 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 	case n.isFatal(err):
 		n.cfg.Fatal(err)
 	case errors.Is(err, ErrCorruptLog):
-		n.log.Error().Err(err).Msg("the next start may fail: make a backup of this om now")
+		n.log.Error().Err(err).Msg("the next start may fail: make a backup of this metadata server now")
 	case err != nil && n.ctx.Err() == nil:
 		n.log.Warn().Err(err).Msg("could not verify the state, will retry")
 	}
