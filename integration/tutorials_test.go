@@ -49,6 +49,26 @@ func TestProductionTutorial(t *testing.T) {
 		"ozone backup resume", "until ozone backup resume; do sleep 1; done") // as the page says
 }
 
+func TestBackupAndUndoGuides(t *testing.T) {
+	t.Parallel()
+	r := newTutorialReader(t)
+	r.do(`in_background ozone ozone server ~/data --address 127.0.0.1:9000
+		export MC_HOST_s3=http://minioadmin:minioadmin@127.0.0.1:9000 OZONE_BACKUP_PASSWORD=a-long-backup-password
+		mkdir /mnt/usb
+		ozone mc mb s3/photos s3/cache s3/customers
+		echo 'Hello, world' | ozone mc pipe s3/photos/holiday/hello.txt`)
+	r.follow("backup.md")
+
+	r.do(`ozone mc admin user add s3 alice alice-password
+		ozone mc admin policy attach s3 readwrite --user alice
+		before=$(date +%FT%T.%NZ)
+		MC_HOST_s3=http://alice:alice-password@127.0.0.1:9000 ozone mc rm s3/photos/holiday/hello.txt`)
+	r.follow("undo.md")
+	r.do("ozone mc cat s3/photos/holiday/hello.txt | grep Hello")
+	r.run(`"15m ago"`, "$before", "10:05", "$before --yes", "purge-history", "purge-history --yes",
+		"ozone sh bucket list", "ozone mc stat s3/photos/holiday/hello.txt; ozone mc rb --force s3/photos; ozone sh bucket list")
+}
+
 // TestClusterTutorial gives each of the three machines its own ports, because they share an IP address.
 func TestClusterTutorial(t *testing.T) {
 	t.Parallel()
