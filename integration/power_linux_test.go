@@ -29,9 +29,9 @@ import (
 )
 
 var (
-	powerCuts  = flag.Int("power.cuts", 20, "power losses in TestPowerLoss")
-	powerBtrfs = flag.Bool("power.btrfs", false, "cut the power of Btrfs instead of ext4")
-	powerSeed  = flag.Uint64("power.seed", 0, "seed of TestPowerLoss; 0 takes one from the clock")
+	powerCuts = flag.Int("power.cuts", 20, "power losses in TestPowerLoss")
+	powerFS   = flag.String("power.fs", "ext4", "the file system whose power is cut: ext4, btrfs or xfs")
+	powerSeed = flag.Uint64("power.seed", 0, "seed of TestPowerLoss; 0 takes one from the clock")
 )
 
 const (
@@ -186,11 +186,7 @@ func powerDisk(t *testing.T, dir string) *PowerDisk {
 	if err := image.Close(); err != nil {
 		t.Fatal(err)
 	}
-	create := NewPowerDisk
-	if *powerBtrfs {
-		create = NewBtrfsPowerDisk
-	}
-	disk, err := create(t.Context(), dir, image.Name(), 512<<20)
+	disk, err := NewPowerDiskOfType(t.Context(), *powerFS, dir, image.Name(), 512<<20)
 	if errors.Is(err, ErrNoPowerDisk) {
 		testenv.Unavailable(t, "cannot test power loss: "+err.Error())
 	}

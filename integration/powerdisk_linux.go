@@ -22,7 +22,8 @@ import (
 type PowerDisk struct {
 	dir, image string
 	mounted    bool
-	below      *PowerDisk // holds the image of a Btrfs; nil for ext4
+	below      *PowerDisk // holds the image of another file system; nil for ext4
+	options    string     // of the mount
 }
 
 // ErrNoPowerDisk means that the tests cannot mount a file system on this machine.
@@ -31,6 +32,7 @@ var ErrNoPowerDisk = errors.New("no loop device or ext4 mount for a power disk")
 const (
 	ext4Shutdown = 0x8004587d // EXT4_IOC_SHUTDOWN
 	noLogFlush   = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH
+	rareCommits  = "commit=300"
 )
 
 // NewPowerDisk creates an empty file system of size bytes in the file image, and mounts it at dir,
@@ -44,7 +46,7 @@ func NewPowerDisk(ctx context.Context, dir, image string, size int64) (*PowerDis
 	if err := errors.Join(f.Truncate(size), f.Close(), os.MkdirAll(dir, 0o750)); err != nil {
 		return nil, err
 	}
-	d := &PowerDisk{dir: dir, image: image}
+	d := &PowerDisk{dir: dir, image: image, options: rareCommits}
 	if err := runProgram(ctx, "mkfs.ext4", "-q", "-F", "-E", "lazy_itable_init=0,nodiscard", image); err != nil {
 		return nil, errors.Join(ErrNoPowerDisk, err, os.Remove(image))
 	}
@@ -57,23 +59,30 @@ func NewPowerDisk(ctx context.Context, dir, image string, size int64) (*PowerDis
 	return d, nil
 }
 
-// NewBtrfsPowerDisk is NewPowerDisk for Btrfs, which cannot be shut down like ext4. So its image is on another
-// PowerDisk, whose power is cut instead. That also loses the writes that Btrfs has issued but not flushed.
-func NewBtrfsPowerDisk(ctx context.Context, dir, image string, size int64) (*PowerDisk, error) {
+// NewPowerDiskOfType is NewPowerDisk for "ext4", "btrfs" or "xfs". Not every file system can be shut down like ext4. So
+// the image of another type is on a PowerDisk, whose power is cut instead. That also loses the writes that the file
+// system has issued but not flushed.
+func NewPowerDiskOfType(ctx context.Context, fsType, dir, image string, size int64) (*PowerDisk, error) {
+	if fsType == "ext4" {
+		return NewPowerDisk(ctx, dir, image, size)
+	}
 	below, err := NewPowerDisk(ctx, dir+".below", image, 2*size)
 	if err != nil {
 		return nil, err
 	}
-	d := &PowerDisk{dir: dir, image: filepath.Join(below.dir, "btrfs"), below: below}
+	d := &PowerDisk{dir: dir, image: filepath.Join(below.dir, fsType), below: below, options: rareCommits}
+	if fsType == "xfs" { // XFS has no option for the interval
+		d.options = "defaults"
+	}
 	if err := errors.Join(os.WriteFile(d.image, nil, 0o600), os.Truncate(d.image, size), os.MkdirAll(dir, 0o750),
-		runProgram(ctx, "mkfs.btrfs", "-q", d.image), syncPath(below.dir), d.mount(ctx)); err != nil {
+		runProgram(ctx, "mkfs."+fsType, "-q", d.image), syncPath(below.dir), d.mount(ctx)); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
 func (d *PowerDisk) mount(ctx context.Context) error {
-	err := runProgram(ctx, "mount", "-o", "loop,commit=300", d.image, d.dir)
+	err := runProgram(ctx, "mount", "-o", "loop,"+d.options, d.image, d.dir)
 	d.mounted = err == nil
 	return err
 }
