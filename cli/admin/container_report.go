@@ -89,8 +89,8 @@ func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Redundancy,
 			Parts:    parts,
 		})
 	}
-	text := reportText(r) + missingText("Missing Objects", missing) + missingText("Missing Past Versions", past) +
-		missingText("Missing Parts", parts)
+	text := reportText(r) + missingText("Missing Objects", missing) +
+		missingText("Missing Soft-Deleted Versions", past) + missingText("Missing Parts", parts)
 	_, err = io.WriteString(out, text)
 	return err
 }

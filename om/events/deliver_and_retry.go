@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -30,7 +31,7 @@ type sender struct {
 	index   uint64
 	ordinal uint32
 
-	delay time.Duration // before the next attempt; 0: the target has taken the last event
+	backoff ticks.Backoff // is reset when the target takes an event
 }
 
 // run delivers until ctx ends.
@@ -47,18 +48,18 @@ func (s *sender) run(ctx context.Context, node *raftnode.Node) {
 			continue
 		case <-wait.C:
 		}
-		err := s.deliver(ctx, node)
-		switch {
+		pause := s.cfg.Pace
+		switch err := s.deliver(ctx, node); {
 		case err == nil:
-			s.delay = 0
+			s.backoff.Reset()
 		case errors.Is(err, ozerr.NotLeader) || ctx.Err() != nil:
 		default:
-			s.delay = min(max(2*s.delay, minRetryDelay), maxRetryDelay)
+			pause = max(pause, s.backoff.Next())
 			s.metrics.failures.WithLabelValues(s.name).Inc()
-			s.log.Warn().Err(err).Str("target", s.name).Dur("again_in", s.delay).
+			s.log.Warn().Err(err).Str("target", s.name).Dur("again_in", pause).
 				Msg("could not deliver events, will retry")
 		}
-		wait.Reset(max(s.delay, s.cfg.Pace))
+		wait.Reset(pause)
 	}
 }
 
@@ -75,7 +76,7 @@ func (s *sender) deliver(ctx context.Context, node *raftnode.Node) error {
 		}
 		taken, failure := s.sendAll(ctx, records)
 		if taken > 0 {
-			s.delay = 0
+			s.backoff.Reset()
 			s.metrics.delivered.WithLabelValues(s.name).Add(float64(taken))
 			if err := forget(ctx, node, events[:taken]); err != nil {
 				return err

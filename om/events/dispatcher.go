@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -50,7 +51,8 @@ func New(cfg Config, log zerolog.Logger, registry prometheus.Registerer) (*Dispa
 	}
 	d := &Dispatcher{cfg: cfg, log: log, metrics: newMetrics(registry), senders: map[string]*sender{}}
 	for name, t := range targets {
-		d.senders[name] = &sender{Dispatcher: d, name: name, target: t, tests: make(chan []byte, queuedTests)}
+		d.senders[name] = &sender{Dispatcher: d, name: name, target: t, tests: make(chan []byte, queuedTests),
+			backoff: ticks.Backoff{First: minRetryDelay, Longest: maxRetryDelay}}
 	}
 	return d, nil
 }
