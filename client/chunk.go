@@ -58,7 +58,7 @@ func (p *chunkPool) get(n int) *chunk {
 		home, size = &p.small, p.smallSize
 	case n <= p.size:
 		home, size = &p.usual, p.size
-	case n == p.largeSize:
+	case n <= p.largeSize:
 		home, size = &p.large, p.largeSize
 	case mebibytes < len(p.stripes):
 		home, size = &p.stripes[mebibytes], mebibytes<<20
@@ -78,9 +78,7 @@ func (p *chunkPool) get(n int) *chunk {
 const (
 	// largeAfter is the number of chunks of the usual size before a transfer uses larger ones.
 	largeAfter = 8
-	// largeAgainAfter replaces largeAfter once a chunk has taken too long.
-	largeAgainAfter = 64
-	// slowChunk is the longest time that a body may take to fill a chunk before it gets smaller ones.
+	// slowChunk is the time for one chunk above which a body gets no more large chunks.
 	// Otherwise a datanode would wait too long for the next write.
 	slowChunk = time.Second
 )
@@ -89,16 +87,19 @@ const (
 // datanode, or for all replicas, so large ones are faster. But they need more memory, so only
 // Config.LargeTransfers hold them at the same time.
 type chunkSize struct {
-	pool      *chunkPool
-	done      int  // bytes transferred
-	notBefore int  // the value of done from which large chunks are allowed again, see backOff
-	large     bool // holds a place in pool.transfers
+	pool  *chunkPool
+	done  int  // bytes transferred
+	slow  bool // the body is slow, so large chunks would not help
+	large bool // holds a place in pool.transfers
 }
 
 // next returns the size of the next chunk after one of n bytes.
 func (s *chunkSize) next(n int) int {
 	s.done += n
-	if !s.large && s.done >= max(largeAfter*s.pool.size, s.notBefore) {
+	switch {
+	case s.slow:
+		s.end()
+	case !s.large && s.done >= largeAfter*s.pool.size:
 		select {
 		case s.pool.transfers <- struct{}{}:
 			s.large = true
@@ -109,12 +110,6 @@ func (s *chunkSize) next(n int) int {
 		return s.pool.largeSize
 	}
 	return s.pool.size
-}
-
-// backOff returns to chunks of the usual size for a while, because a chunk has taken too long.
-func (s *chunkSize) backOff() {
-	s.end()
-	s.notBefore = s.done + largeAgainAfter*s.pool.size
 }
 
 // end lets another transfer use large chunks.

@@ -111,9 +111,7 @@ func (s *bodySource) run(held *chunk) {
 		next := s.pool.get(s.size.next(len(held.data)))
 		begun := time.Now()
 		n, eof, err := s.fill(next, 0)
-		if time.Since(begun) > slowChunk {
-			s.size.backOff()
-		}
+		s.size.slow = time.Since(begun) > slowChunk
 		if err != nil {
 			next.release()
 			held.release()

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
@@ -113,11 +115,8 @@ func (n *Node) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) e
 	ctx, cancel := n.deadline(ctx)
 	defer cancel()
 	// A copy, because the replicas of a block share the request.
-	req = &dnpb.WriteRequest{
-		Block: req.Block, Offset: req.Offset, Crc32C: req.Crc32C, Commit: req.Commit, BlockLength: req.BlockLength,
-		BlockCrc32C: req.BlockCrc32C, Truncate: req.Truncate, Token: req.Token, Node: n.id, ProgressMs: req.ProgressMs,
-		Shard: req.Shard,
-	}
+	req = proto.CloneOf(req)
+	req.Node = n.id
 	_, err := n.rpc.CallBulk(ctx, "dn.Write", req, data, &dnpb.WriteResponse{}, nil)
 	return err
 }
@@ -126,18 +125,8 @@ func (n *Node) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) e
 func (n *Node) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	ctx, cancel := n.deadline(ctx)
 	defer cancel()
-	req = &dnpb.ReadRequest{
-		Block:         req.Block,
-		Offset:        req.Offset,
-		Length:        req.Length,
-		WantChecksums: req.WantChecksums,
-		Token:         req.Token,
-		Node:          n.id,
-		ProgressMs:    req.ProgressMs,
-		WantLocation:  req.WantLocation,
-		Shard:         req.Shard,
-		Background:    req.Background,
-	}
+	req = proto.CloneOf(req)
+	req.Node = n.id
 	var resp dnpb.ReadResponse
 	payload, err := n.rpc.CallBulk(ctx, "dn.Read", req, nil, &resp, buf)
 	if err != nil {
@@ -150,14 +139,8 @@ func (n *Node) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dn
 func (n *Node) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
 	ctx, cancel := n.deadline(ctx)
 	defer cancel()
-	req = &dnpb.ListBlocksRequest{
-		Container:  req.Container,
-		AfterLocal: req.AfterLocal,
-		Limit:      req.Limit,
-		Shard:      req.Shard,
-		Token:      req.Token,
-		Node:       n.id,
-	}
+	req = proto.CloneOf(req)
+	req.Node = n.id
 	var resp dnpb.ListBlocksResponse
 	if err := n.rpc.Call(ctx, "dn.ListBlocks", req, &resp); err != nil {
 		return nil, err
