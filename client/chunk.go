@@ -58,7 +58,7 @@ func (p *chunkPool) get(n int) *chunk {
 		home, size = &p.small, p.smallSize
 	case n <= p.size:
 		home, size = &p.usual, p.size
-	case n <= p.largeSize:
+	case n == p.largeSize:
 		home, size = &p.large, p.largeSize
 	case mebibytes < len(p.stripes):
 		home, size = &p.stripes[mebibytes], mebibytes<<20
@@ -81,6 +81,9 @@ const (
 	// slowChunk is the time for one chunk above which a body gets no more large chunks.
 	// Otherwise a datanode would wait too long for the next write.
 	slowChunk = time.Second
+	// quickFraction is the fraction of its time limit within which a call on a datanode counts as quick. Only a quick
+	// call is followed by a larger one, which can take four times as long on a slow link.
+	quickFraction = 8
 )
 
 // chunkSize decides how large the next chunk of a transfer is. Each chunk ends with a wait for a
@@ -89,17 +92,17 @@ const (
 type chunkSize struct {
 	pool  *chunkPool
 	done  int  // bytes transferred
-	slow  bool // the body is slow, so large chunks would not help
+	slow  bool // the last chunk took long, so a large chunk would take too long
 	large bool // holds a place in pool.transfers
 }
 
 // next returns the size of the next chunk after one of n bytes.
 func (s *chunkSize) next(n int) int {
 	s.done += n
-	switch {
-	case s.slow:
-		s.end()
-	case !s.large && s.done >= largeAfter*s.pool.size:
+	if s.slow { // a place in pool.transfers is kept, because earlier large chunks may still be in memory
+		return s.pool.size
+	}
+	if !s.large && s.done >= largeAfter*s.pool.size {
 		select {
 		case s.pool.transfers <- struct{}{}:
 			s.large = true

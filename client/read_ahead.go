@@ -16,42 +16,42 @@ type pendingPiece struct {
 	took time.Duration
 }
 
-// readAhead fetches first and all later pieces, until a piece fails or the reader is closed. In a large transfer of
-// stripes, the fetchers take turns, so that the network and the datanodes stay busy between two pieces.
+// readAhead fetches p and all later pieces, until a piece fails or the reader is closed. While a large transfer of
+// stripes is quick, the fetchers take turns, so that the network and the datanodes stay busy between two pieces.
 //
 // Invariant: r.ahead receives the pieces in order, and each fetcher works on one piece at a time.
-func (r *objectReader) readAhead(first piece) {
+func (r *objectReader) readAhead(p piece) {
 	defer close(r.ahead)
 	var latest [len(r.fetchers)]*pendingPiece
-	turn := 0
-	for p, more := first, true; more; p, more = r.nextPiece() {
-		if r.size.large && p.encoded() {
+	turn, quick := 0, false
+	for more := true; more; p, more = r.nextPiece() {
+		latest[turn] = &pendingPiece{done: make(chan struct{})}
+		select {
+		case r.ahead <- latest[turn]:
+			r.startFetch(&r.fetchers[turn], p, latest[turn])
+		case <-r.ctx.Done():
+			return
+		}
+		if quick && r.size.large && p.encoded() {
 			turn = (turn + 1) % len(r.fetchers)
 		}
 		if previous := latest[turn]; previous != nil {
 			if <-previous.done; previous.err != nil {
 				return
 			}
-			if previous.took > r.c.cfg.HedgeAfter/2 { // on a congested link, large pieces would be requested twice
-				r.size.backOff()
-			}
+			quick = previous.took < r.c.cfg.HedgeAfter/quickFraction
 		}
-		f, pending := &r.fetchers[turn], &pendingPiece{done: make(chan struct{})}
-		select {
-		case r.ahead <- pending:
-		case <-r.ctx.Done():
-			return
-		}
-		latest[turn] = pending
-		r.wg.Go(func() { r.fetchInto(pending, f, p) })
+		r.size.slow = !quick && !p.encoded() // a large piece of stripes is many small calls, on several disks
 	}
 }
 
-func (r *objectReader) fetchInto(pending *pendingPiece, f *fetcher, p piece) {
-	defer close(pending.done)
-	begun := time.Now()
-	pending.chunk, pending.err = f.fetchRenewing(r.ctx, p)
-	pending.took = time.Since(begun)
+func (r *objectReader) startFetch(f *fetcher, p piece, result *pendingPiece) {
+	r.wg.Go(func() {
+		defer close(result.done)
+		begun := time.Now()
+		result.chunk, result.err = f.fetchRenewing(r.ctx, p)
+		result.took = time.Since(begun)
+	})
 }
 
 // awaitPiece returns the next piece from readAhead, or io.EOF after the last one. Every fetch ends soon after r.ctx.

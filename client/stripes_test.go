@@ -33,6 +33,7 @@ type stripeWorld struct {
 	schemes map[uint64]Scheme // by container
 	written atomic.Int64      // bytes that the nodes have accepted
 	read    atomic.Int64
+	large   atomic.Int64 // calls with more than one cell or one usual chunk
 }
 
 const mib = 1 << 20
@@ -112,6 +113,7 @@ func (n stripeNode) Write(ctx context.Context, req *dnpb.WriteRequest, data []by
 		return ozerr.New(ozerr.Unavailable, "the response was lost")
 	}
 	n.in.written.Add(int64(len(data)))
+	n.in.notePayload(data)
 	return err
 }
 
@@ -129,6 +131,7 @@ func (n stripeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 		return nil, nil, err
 	}
 	n.in.read.Add(int64(len(payload)))
+	n.in.notePayload(payload)
 	if payload = append(buf[:0], payload...); f == flipPayload || f == flipStored {
 		for i := 0; i < len(payload); i += 1000 {
 			payload[i] ^= 1
@@ -138,6 +141,12 @@ func (n stripeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 		resp.Checksums = crc32c.Units(nil, payload, usualUnit)
 	}
 	return resp, payload, nil
+}
+
+func (w *stripeWorld) notePayload(p []byte) {
+	if len(p) >= 2*mib {
+		w.large.Add(1)
+	}
 }
 
 // fail gives reads of some nodes a fault each, and lets the client forget earlier ones.
@@ -204,26 +213,38 @@ func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 	testenv.WithoutRace(t)
 	data := testBytes(24*mib-1, 3)
 	inStripeWorld(t, 4, withLargeChunks, func(t *testing.T, w *stripeWorld, c *Client) {
-		c.cfg.HedgeAfter = 5 * time.Second
+		c.cfg.HedgeAfter, c.cfg.StragglerAfter = 9*time.Second, 9*time.Second // so that a second is quick
 		w.fail(map[int]fault{0: slow, 1: slow, 2: slow, 3: slow})
 		began := time.Now()
 		if mustPut(t, c, "k", data); time.Since(began) > 9*time.Second {
 			t.Errorf("12 stripes were written in %v", time.Since(began))
 		}
 		began = time.Now()
-		if mustHave(t, c, "k", data); time.Since(began) > 11*time.Second {
+		if mustHave(t, c, "k", data); time.Since(began) > 12*time.Second {
 			t.Errorf("24 cells were read in %v", time.Since(began))
-		}
-		c.cfg.HedgeAfter = 1500 * time.Millisecond
-		began = time.Now()
-		if mustHave(t, c, "k", data); time.Since(began) < 24*time.Second {
-			t.Errorf("24 cells were read in %v, although single cells almost take too long", time.Since(began))
 		}
 		w.fail(map[int]fault{0: failBefore, 1: flipStored})
 		if got, err := get(c, "k", mib+1, 20*mib); err != nil || !bytes.Equal(got, data[mib+1:][:20*mib]) {
 			t.Errorf("a long range without two shards: %v", err)
 		}
 	})
+}
+
+// On a slow link, a large call would exceed the time limits that a call of the usual size meets.
+func TestOnlyQuickDatanodesGetLargeCalls(t *testing.T) {
+	testenv.WithoutRace(t)
+	data := testBytes(12*mib, 3)
+	for _, nodes := range []int{3, 4} { // replicas and stripes
+		inStripeWorld(t, nodes, withLargeChunks, func(t *testing.T, w *stripeWorld, c *Client) {
+			for _, f := range []fault{slow, healthy} {
+				w.setFaults(func(int, bool) fault { return f })
+				mustPut(t, c, "k", data)
+				if mustHave(t, c, "k", data); (w.large.Load() > 0) != (f == healthy) {
+					t.Errorf("%d datanodes with fault %v got %d large calls", nodes, f, w.large.Load())
+				}
+			}
+		})
+	}
 }
 
 // A wide stripe that was collected for one container becomes many narrow stripes in the next container.

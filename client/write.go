@@ -108,6 +108,7 @@ type openBlock struct {
 	commitSent bool
 	written    time.Time // when off last grew
 	contacted  time.Time // when the datanodes last got a write or a probe
+	quick      bool      // the last write was quick, so the next write may be large
 
 	sums   []uint32 // with stripes: of the units of the block
 	pieces []uint32 // and the checksum of each piece so far, by shard
@@ -178,9 +179,12 @@ func (w *writer) open() error {
 
 // next returns how many of the waiting bytes go to b with one write, and whether they complete it.
 func (w *writer) next(b *openBlock) (n int, commit bool) {
-	n, room := len(w.waiting[0]), int(b.size-b.off)
+	n, room, stripes := len(w.waiting[0]), int(b.size-b.off), maxStripes
+	if !b.quick {
+		n, stripes = min(n, w.c.cfg.ChunkSize), 1
+	}
 	if size := b.stripeSize(); size > 0 {
-		n = cmp.Or(min(w.bytes/size, maxStripes)*size, w.bytes) // whole stripes, or else a short one
+		n = cmp.Or(min(w.bytes/size, stripes)*size, w.bytes) // whole stripes, or else a short one
 	}
 	n = min(n, room)
 	return n, n == room || (w.last && n == w.bytes) || n < b.stripeSize() // only a last stripe can be short
@@ -201,6 +205,7 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	}
 	defer out.free()
 	b.commitSent = b.commitSent || commit
+	begun := time.Now()
 	acked, lost := w.c.replicate(w.ctx, b.replicas, b.min, out)
 	for _, node := range acked {
 		w.c.health.nodeWorks(node.GetId())
@@ -218,7 +223,7 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 		return len(lost), err
 	}
 	next.replicas, next.off, next.commitSent, next.written = acked, b.off+uint64(n), b.commitSent, time.Now()
-	next.contacted = next.written
+	next.contacted, next.quick = next.written, time.Since(begun) < w.c.cfg.StragglerAfter/quickFraction
 	*b = next
 	return len(lost), nil
 }

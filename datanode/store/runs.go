@@ -41,7 +41,7 @@ func (c *container) joinsRun(p *pending, in *incoming) bool {
 // hold returns a copy of r for a run.
 func (d *disk) hold(r record) *record {
 	held, ok := d.spareRecords.Get().(*record)
-	if !ok {
+	if !ok || cap(held.payload) >= 2*len(r.payload) { // the whole capacity counts as used
 		held = new(record)
 	}
 	*held = record{r.Record, append(held.payload[:0], r.payload...)}

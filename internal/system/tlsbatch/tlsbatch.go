@@ -18,7 +18,7 @@ const (
 // Conn is the connection below a tls.Conn. Writes pass through unchanged, except during WriteRecords.
 type Conn struct {
 	net.Conn
-	Buffers *sync.Pool // of *bytes.Buffer; an idle connection holds none
+	Buffers *sync.Pool // of *bytes.Buffer, for large transfers
 
 	more atomic.Bool   // further records follow at once
 	held *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
