@@ -48,7 +48,11 @@ SEQUENTIAL := $(MODULE)/om/state $(MODULE)/om/repair
 # By default, the race detector sleeps for a second at the end of each process.
 WITH_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
 RACE_TESTS = -race $(UNIT_FLAGS) $(filter-out $(SEQUENTIAL),$(UNIT))
-PROCESS_TESTS = -vet=off -timeout 30m -p 1 -parallel 3 $(PROCESSES)
+PROCESS_FLAGS := -vet=off -timeout 30m -p 1 -parallel 3
+# The package integration drives programs, browsers and containers, with large libraries that the race detector would
+# have to compile again. Its subpackages put our client under concurrent load, so CI runs them with the race detector.
+RACE_PROCESSES = $(filter-out %/integration,$(PROCESSES))
+VERBOSE_TEST := $(GOTESTSUM) --format standard-verbose
 # These define the bytes on disks and in backups.
 FORMATS := ./internal/crc32c ./internal/ombackup ./client/stripe ./datanode/store/format ./om/table ./s3g/encryption/sse
 step = @echo "== $$(date +%T) $(1)"
@@ -148,10 +152,11 @@ else
 	$(call step,integration; the analysis uses the time in which it waits)
 	@mkdir -p bin
 	@nice -n 19 sh -c '$(ANALYSIS)' >bin/analysis.log 2>&1 & analysis=$$!; \
-	CGO_ENABLED=1 $(GOTESTSUM) --format standard-verbose --jsonfile bin/integration.json -- -race $(PROCESS_TESTS) || failed=1; \
+	$(VERBOSE_TEST) --jsonfile bin/integration.json -- $(PROCESS_FLAGS) ./integration || failed=1; \
+	$(WITH_RACE) $(VERBOSE_TEST) --jsonfile bin/race.json -- -race $(PROCESS_FLAGS) $(RACE_PROCESSES) || failed=1; \
 	echo "== $$(date +%T) vet, staticcheck, release"; \
 	wait $$analysis || failed=1; cat bin/analysis.log; \
-	go run ./internal/testenv/reasons <bin/integration.json; exit $${failed:-0}
+	cat bin/integration.json bin/race.json | go run ./internal/testenv/reasons; exit $${failed:-0}
 endif
 	$(call step,done)
 	@go run ./internal/testenv/missing
@@ -163,7 +168,7 @@ race: ## the same under the race detector, which needs a C compiler
 	@$(WITH_RACE) $(GOTESTSUM) -- $(RACE_TESTS)
 
 integration: ## real binaries, real clients, containers
-	@$(GOTESTSUM) --format standard-verbose -- $(PROCESS_TESTS)
+	@$(VERBOSE_TEST) -- $(PROCESS_FLAGS) $(PROCESSES)
 
 sim-bugs: ## show that the simulation finds each of the deliberate bugs
 	go test -v -timeout 40m ./integration/sim -run TestFindsBugs -sim.bugs

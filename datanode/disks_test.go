@@ -430,6 +430,7 @@ func TestRealFullDisk(t *testing.T) {
 
 // The disk fails while only om's metadata changes. The next regular check is far away.
 func TestFailedWriteOfOMStateChecksTheDisk(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	om, cfg := newOM(), config(t)
 	cfg.DiskCheckInterval, cfg.Cluster = 24*time.Hour, onlyCluster("CID-1")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -43,6 +44,7 @@ func stripeLease(t *testing.T, s *Server, body bodySize, exclude ...string) (*om
 
 // TestStripesNarrow: missing and full datanodes cost data shards, never parity.
 func TestStripesNarrow(t *testing.T) {
+	testenv.Slow(t)
 	const large, small = largeBody, smallBody
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)

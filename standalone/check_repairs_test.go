@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/check"
 )
 
@@ -46,6 +47,7 @@ func flipUnits(t *testing.T, path string, units ...int) {
 
 // Each unit has just enough good copies, so each repair also needs the log that it repairs.
 func TestScatteredDamageHeals(t *testing.T) {
+	testenv.Slow(t)
 	for scheme, units := range map[string][][]int{"none": {{0, 1}, {1, 2}, {0, 2}}, "rs-2-1-1024k": {{0}, {1}, {2}}} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
@@ -63,6 +65,7 @@ func TestScatteredDamageHeals(t *testing.T) {
 }
 
 func TestTheOnlyLogIsWrittenAgain(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	body := randomBody(1, 1000)
 	c, logs := startWithVictim(t, 1, "none", body)

@@ -96,6 +96,7 @@ func replaceByCopy(path string, _ int64) error {
 
 // Each kind of damage is done to a running store. The check names the object, and has the damage repaired.
 func TestCheckFindsDamagedFiles(t *testing.T) {
+	testenv.Slow(t)
 	for name, damage := range map[string]struct {
 		do       func(path string, payload int64) error
 		readData bool
@@ -222,6 +223,7 @@ func TestCheckOnSeveralDisks(t *testing.T) {
 
 // The only om goes on, so that its metadata can still be backed up.
 func TestCheckFindsADamagedManifest(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c := start(t, Options{DataDir: t.TempDir()})
 	if err := flipBit(filepath.Join(c.DataDir(), "om", "table", "MANIFEST"), 13); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -162,6 +163,7 @@ func TestContainerClosesDuringAStream(t *testing.T) {
 
 // Many streams write to small containers, which are full soon.
 func TestTinyContainers(t *testing.T) {
+	testenv.Slow(t)
 	settings := map[string]string{"ozone.scm.container.size": "8MB", "ozone.scm.block.size": "4MB", "hdds.heartbeat.interval": "100ms"}
 	c := start(t, Options{DataDir: t.TempDir(), Datanodes: 3, Conf: set(t, settings)})
 	bucket := openBucket(t, c)

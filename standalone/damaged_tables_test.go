@@ -45,6 +45,7 @@ func rot(t *testing.T, tables, text string) {
 // TestOnlyOMNamesItsBackup: a table of the only om is damaged while it runs. The store gives no wrong answer, stops,
 // and names a command that brings the objects back.
 func TestOnlyOMNamesItsBackup(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	copies := filepath.Join(dir, "datanode-1", "om-backup")
 	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})})

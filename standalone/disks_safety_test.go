@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -50,6 +51,7 @@ func (m *machine) mayPull(n int) bool {
 
 // As soon as the second disk may be pulled, the first one must have a good copy again.
 func TestLastGoodCopyMayNotBePulled(t *testing.T) {
+	testenv.Slow(t)
 	for name, damage := range map[string]func(m *machine, path string, payload int64){
 		"deleted":   func(m *machine, path string, _ int64) { m.must(os.Remove(path)) },
 		"truncated": func(m *machine, path string, payload int64) { m.must(os.Truncate(path, payload)) },

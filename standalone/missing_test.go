@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -19,6 +20,7 @@ import (
 // before most objects were written, and all containers are open. Blocks that one datanode lacks
 // are copied from the others. Objects whose blocks are missing everywhere are listed by name.
 func TestDatanodesRestoredFromOlderCopies(t *testing.T) {
+	testenv.Slow(t)
 	o := Options{DataDir: t.TempDir(), Datanodes: 3, Conf: set(t, map[string]string{
 		"hdds.scm.replication.thread.interval": "200ms", "mini.om.replication.settle": "100ms",
 	})}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -241,6 +242,7 @@ func TestRestoreNewerMetadata(t *testing.T) {
 // TestRestoreFromDatanode: the disk of the only om is lost. The metadata is restored from the
 // copy on the datanode.
 func TestRestoreFromDatanode(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})})
 	bucket := openBucket(t, c)

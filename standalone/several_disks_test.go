@@ -131,6 +131,7 @@ func (m *machine) unplug(dir string) {
 
 // The tables are built from a base and the log after it, with the same rows.
 func TestTablesAreBuiltAgain(t *testing.T) {
+	testenv.Slow(t)
 	m := newMachine(t, 3, nil)
 	m.must(m.client.CreateVolume(t.Context(), "many", "owner"))
 	large := client.Document{Kind: client.DocumentTagging, Content: bytes.Repeat([]byte("x"), 10<<10)}
@@ -165,6 +166,7 @@ func TestTablesAreBuiltAgain(t *testing.T) {
 }
 
 func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
+	testenv.Slow(t)
 	m := newMachine(t, 4, nil)
 	holder, err := os.ReadFile(m.tables() + "/in_use.lock")
 	pid := 0
@@ -190,6 +192,7 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 
 // Other files fill the disk with the tables.
 func TestTablesLeaveAFullDisk(t *testing.T) {
+	testenv.Slow(t)
 	m := newMachine(t, 4, func(o *Options) {
 		for _, dir := range o.DataDirs {
 			if err := os.Mkdir(dir, 0o750); err != nil {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cli"
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -203,6 +204,7 @@ type containerFields struct {
 
 // TestFreonOnACluster runs every generator.
 func TestFreonOnACluster(t *testing.T) {
+	testenv.Slow(t)
 	store := ozonetest.Start(t)
 	om := store.OMAddress()
 	s3 := []string{"-e", store.Endpoint()}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -259,6 +260,7 @@ func TestUnnamedChangesAreNotRepeated(t *testing.T) {
 }
 
 func TestBudgetAndContextBoundTheRetries(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, code := range []ozerr.Code{ozerr.Unavailable, ozerr.NotLeader} {
 		om := startOM(t, failing(code, ""))

@@ -288,6 +288,7 @@ func TestPruning(t *testing.T) {
 
 // An object needs an unknown encryption key, and is purged again. Only the points in between lack the key.
 func TestKeysOfEachPointAreTried(t *testing.T) {
+	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		_, before := v.points()

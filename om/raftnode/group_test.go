@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 )
 
@@ -248,6 +249,7 @@ func TestDamagedStateIsSetAside(t *testing.T) {
 // A missing page of a mapped file is damage and must not end the process. Otherwise this would
 // happen at each start, and the om would never join again. Found by chaos.TestDamageIsRepaired.
 func TestCutFileOfVotesIsDamage(t *testing.T) {
+	testenv.Slow(t)
 	cfg := oneConfig(t, t.TempDir())
 	n := openOne(t, cfg)
 	mustPropose(t, n, createVolume("vol"))

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -89,6 +90,7 @@ func (a *assessment) summary() string {
 
 // TestRoundsAgreeWithFullAssessments leaves time between random changes, so that they meet clean containers.
 func TestRoundsAgreeWithFullAssessments(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(12) {
 		c := newCluster(t, []string{"aaaaaa", "aabbccdd", "abcdefg"}[seed%3], seed)
 		c.cfg.EncodeAfter, c.cfg.FenceAfter, c.cfg.CheckInterval = 0, 10*time.Minute, 15*time.Minute

@@ -524,6 +524,7 @@ func TestShardsSpreadWhenMachinesAreAdded(t *testing.T) {
 }
 
 func TestTheBalancerMovesShards(t *testing.T) {
+	testenv.Slow(t)
 	c := encoded(t, "abcd", rs22, 20)
 	empty := c.addDisk("a")
 	c.tick()

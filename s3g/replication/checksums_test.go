@@ -7,10 +7,13 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestChecksumsOfUploadsArrive: the copy of a multipart object has the checksum of its original.
 func TestChecksumsOfUploadsArrive(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	uploads := map[string]minio.PutObjectOptions{
 		"CRC32 of the parts":   {Checksum: minio.ChecksumCRC32},

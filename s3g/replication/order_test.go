@@ -11,6 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
@@ -114,6 +115,7 @@ func (s *site) accident(versions bool) {
 // TestUndoArrives: an undo brings back versions with old dates, and the same ones are current at the target, whether
 // the accident had arrived there or not.
 func TestUndoArrives(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ source, copies, late bool }{
 		"versions":                 {true, true, false},

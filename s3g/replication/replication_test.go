@@ -148,6 +148,7 @@ func TestImportThenReplicate(t *testing.T) {
 // TestOutage: while the target is away nothing fails, the status says why, and a restart loses nothing. The files of
 // the store do not contain the secret of the target.
 func TestOutage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	from, to := ozone(t, ozonetest.DataDir(dir)).create(true), ozone(t).create(true)

@@ -139,6 +139,7 @@ func TestVerifyAcceptsAppendsAndCopies(t *testing.T) {
 }
 
 func TestVerifyComparesContentIfETagsDiffer(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	encrypted := minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()}
 	imported := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{ReplicationRequest: true,

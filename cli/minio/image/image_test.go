@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestMain makes this test program each of the image's programs when it is run through a link.
@@ -19,6 +21,7 @@ func TestMain(m *testing.M) {
 // Scripts print the same with the programs of the image as with bash and GNU's coreutils. If these are installed, they
 // confirm the expected output.
 func TestScriptsAsWithBash(t *testing.T) {
+	testenv.Slow(t)
 	links, err := os.ReadDir("../../../compose/rootfs/bin")
 	self, noSelf := os.Executable()
 	if err != nil || noSelf != nil {

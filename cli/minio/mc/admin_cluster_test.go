@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // Users and buckets of one store are exported and imported into another, where their keys work.
 func TestCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Chdir(t.TempDir())
 	c := newClient(t)
 	for _, name := range []string{"from", "to"} {

@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 func TestFolders(t *testing.T) {
+	testenv.Slow(t)
 	c := newClient(t)
 	c.vars["MC_HOST_my"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
 	c.must("mb my/bucket my/other")

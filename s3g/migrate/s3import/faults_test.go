@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // putInParts writes a multipart object with one part.
@@ -32,6 +34,7 @@ func (s *stores) putInParts(key, content string) {
 // TestNoRefusalPassesForASuccess lets the stores refuse each kind of request about objects in turn. The import then
 // fails or is complete, and never deletes a copy of what the source still has.
 func TestNoRefusalPassesForASuccess(t *testing.T) {
+	testenv.Slow(t)
 	s := newStores(t)
 	s.makeBucket("bkt", false)
 	put(t, s.from, "bkt", "stays", "x", minio.PutObjectOptions{})

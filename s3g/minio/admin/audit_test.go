@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/audit"
@@ -85,6 +86,7 @@ func incident(e *endpoint) {
 // The audit log answers what an access key has done. Administrative changes are recorded with the default settings of
 // "ozone server", and no record is lost if a webhook fails.
 func TestAuditLog(t *testing.T) {
+	testenv.Slow(t)
 	changes := []string{"add-service-account AccessKeyId=leaked", `"access_key":"leaked" export-iam`, `"access_key":"leaked" iam:CreateUser intruder`,
 		`"access_key":"leaked" intruder consoleAdmin`, "PutBucketVersioning"}
 	others := []string{`"access_key":"leaked" GetObject one/b`, `"access_key":"leaked" two/copy one/a/x`, `"access_key":"leaked" two/first two/second`}
@@ -145,6 +147,7 @@ func TestDefaultAuditLogHasAllAdministration(t *testing.T) {
 
 // The last use of a key outlasts the gateway. The keys of root end when root gets another name.
 func TestKeysOfRootAcrossRestarts(t *testing.T) {
+	testenv.Slow(t)
 	store := ozonetest.Start(t, ozonetest.Secure()).Client()
 	used := func(e *endpoint, key string, want bool) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
@@ -79,6 +80,7 @@ func TestExportOfAWSLanguage(t *testing.T) {
 
 // Users among the resources limit the right to create access keys, in the documented policy and with MinIO's action.
 func TestKeysForOneself(t *testing.T) {
+	testenv.Slow(t)
 	page, err := os.ReadFile("../../../docs/minio-policies.md")
 	if err != nil {
 		t.Fatal(err)

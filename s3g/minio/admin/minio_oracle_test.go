@@ -461,6 +461,7 @@ func compareAllWays(t *testing.T, created, imported, again []policySet, export s
 // Random policies of users, groups, access keys and buckets allow nothing that a real MinIO has refused, and less
 // only for the documented reasons. Each set takes one of the three ways.
 func TestDecidesLikeMinIO(t *testing.T) {
+	testenv.Slow(t)
 	testenv.WithoutRace(t)
 	sets := randomSets()
 	there := recorded(t, sets)

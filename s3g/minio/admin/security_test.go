@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -79,6 +80,7 @@ func TestSecurityTable(t *testing.T) {
 // Users with some permissions of IAM cannot extend them with features that only MinIO has: additional keys for
 // the root credentials, and disabled groups.
 func TestDelegatesStayDelegates(t *testing.T) {
+	testenv.Slow(t)
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
@@ -182,6 +184,7 @@ func TestReadersOfKeys(t *testing.T) {
 
 // MinIO's names of actions in policies allow and deny requests to MinIO's API.
 func TestActionsOfMinIO(t *testing.T) {
+	testenv.Slow(t)
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
@@ -278,6 +281,7 @@ func ask(h http.Handler, s conformance.Signer, method, url, body string) *httpte
 
 // "mc admin user svcacct ls" crashes if a key has no expiry. Keys without a policy show that of their user.
 func TestKeysInResponses(t *testing.T) {
+	testenv.Slow(t)
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
