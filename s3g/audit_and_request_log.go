@@ -103,7 +103,7 @@ func (g *gateway) logRequest(o *request.Outcome) {
 	r, w := o.Request, o.Response
 	e := g.log.Debug()
 	switch {
-	case w.Status >= http.StatusInternalServerError && w.Status != http.StatusNotImplemented:
+	case storeFailed(o):
 		if g.cfg.AccessLog || g.failed.Allow(time.Now(), g.log) {
 			e = g.log.Warn()
 		}
@@ -126,6 +126,16 @@ func (g *gateway) logRequest(o *request.Outcome) {
 		e = e.Str("error", o.Err.Error())
 	}
 	e.Msg("request")
+}
+
+// storeFailed reports whether a request has failed without a fault of the client. A download that the store cannot
+// complete has the status 200.
+func storeFailed(o *request.Outcome) bool {
+	w := o.Response
+	if w.Abort {
+		return o.Request.Context().Err() == nil
+	}
+	return w.Status >= http.StatusInternalServerError && w.Status != http.StatusNotImplemented
 }
 
 // endSpan completes the trace of the request. As is usual for servers, client errors are not marked
