@@ -31,13 +31,13 @@
 //
 // The header carries the remaining time instead of a deadline, because clocks may differ. A call is
 // answered by one response with the same id. After a cancel with that id there may be none. A ping
-// is answered by a pong with the same id. A frame that breaks these rules ends the stream:
-// after damage nothing on it can be trusted.
+// is answered by a pong with the same id; a server may also send pongs unasked.
+// A frame that breaks these rules ends the stream: after damage nothing on it can be trusted.
 //
 // # Promises
 //
-//   - A call ends with its ctx. A stream without any data, not even a pong, is closed, which ends
-//     its calls.
+//   - A call ends with its ctx, but a payload that is being transferred is completed first.
+//   - A stream without any data, not even a pong, is closed, which ends its calls.
 //   - After a call has returned, the memory passed to it (in, buf, req, resp) is not used.
 //   - A small call does not wait behind a large payload, which has a connection of its own.
 //   - Memory is bounded on both sides: the server limits the number of running calls, and the

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"io"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -35,4 +36,23 @@ func (l *link) watch(every, timeout time.Duration, ping bool) {
 			l.signal(kindPing, 0)
 		}
 	}
+}
+
+// pongEvery is how often a server shows that it is alive while it receives a payload.
+const pongEvery = time.Second
+
+// readRequestPayload fills dst. On a slow link it sends pongs unasked, because the client's ping waits behind the
+// payload.
+func (l *link) readRequestPayload(dst []byte) error {
+	for last := time.Now(); len(dst) > 0; {
+		n, err := io.ReadAtLeast(l.in, dst, 1)
+		if err != nil {
+			return err
+		}
+		if dst = dst[n:]; time.Since(last) >= pongEvery {
+			last = time.Now()
+			l.signal(kindPong, 0)
+		}
+	}
+	return nil
 }

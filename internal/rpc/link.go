@@ -186,13 +186,18 @@ func (l *link) withdraw(call uint64) bool {
 	return false
 }
 
-// take waits for frames and returns all queued ones. It reuses the memory of spare. ok is
-// false when the link is closed.
+// take waits for frames and returns the queued ones, up to the first with a bulk payload. Later frames can
+// still be withdrawn. It reuses the memory of spare. ok is false when the link is closed.
 func (l *link) take(spare []outgoing) (batch []outgoing, ok bool) {
 	for {
 		l.mu.Lock()
 		if l.err == nil && len(l.queue) > 0 {
-			batch, l.queue = l.queue, spare[:0]
+			n := 1
+			for n < len(l.queue) && len(l.queue[n-1].payload) < bulkBytes {
+				n++
+			}
+			batch = append(spare[:0], l.queue[:n]...)
+			l.queue = slices.Delete(l.queue, 0, n)
 			l.mu.Unlock()
 			return batch, true
 		}

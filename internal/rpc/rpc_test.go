@@ -385,12 +385,12 @@ func TestFrozenServerIsNoticed(t *testing.T) {
 	}
 }
 
-// A call returns soon after its deadline, even if its payload was sent only in part. Then the
+// A call on a frozen server returns, even if its payload was sent only in part. Then the
 // memory of the payload can be reused (the race detector checks this).
 func TestGivingUpFreesMemory(t *testing.T) {
 	l := listen(t, "127.0.0.1:0")
 	defer l.Close()
-	c := startClient(t, l.Addr().String(), ClientOptions{})
+	c := startClient(t, l.Addr().String(), ClientOptions{PingEvery: time.Second, PingTimeout: time.Second})
 	in := make([]byte, MaxPayload)
 	_, err := c.CallBulk(within(t, 30*time.Millisecond), "write", &dnpb.WriteRequest{}, in, nil, nil)
 	wantCode(t, err, ozerr.Timeout)

@@ -56,6 +56,7 @@ func (sc *serverConn) readLoop() error {
 		case kindCancel:
 			f.content.free()
 			sc.cancel(f.call)
+			sc.withdraw(f.call)
 		case kindPing:
 			f.content.free()
 			sc.signal(kindPong, f.call)
@@ -87,7 +88,7 @@ func (sc *serverConn) receive(f frame) error {
 		return sc.refuse(f, busy("the server has no memory for more payloads"), true)
 	}
 	in := sc.pool.get(n)
-	if err := sc.read(in.b); err != nil {
+	if err := sc.readRequestPayload(in.b); err != nil {
 		in.free()
 		f.content.free()
 		sc.server.bytes.Release(int64(n))
