@@ -35,6 +35,7 @@ type Client struct {
 	inFlight     inFlight
 
 	collecting, sending *semaphore.Weighted // bytes, see Config.StripeMemory
+	hedges              *semaphore.Weighted // see hedgePermit
 
 	ctx    context.Context // of background work; ends with Close
 	cancel context.CancelFunc
@@ -53,7 +54,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		spinUps: &spinUps{limit: cfg.SpinUp, start: time.Now(), disks: map[string]diskUse{}},
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		collecting: semaphore.NewWeighted(cfg.StripeMemory / 2), sending: semaphore.NewWeighted(cfg.StripeMemory / 2),
-		readCached: fdpass.ReadCached,
+		hedges: semaphore.NewWeighted(maxHedges), readCached: fdpass.ReadCached,
 	}
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}

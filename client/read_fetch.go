@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -34,6 +35,7 @@ type response struct {
 	node  *commonpb.Node
 	chunk *chunk // holds the verified bytes
 	list  *unitList
+	took  time.Duration
 	err   error
 }
 
@@ -102,12 +104,14 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	ask()
 	patience := time.NewTimer(f.c.patience(asked, order))
 	defer patience.Stop()
+	permit := hedgePermit{c: f.c}
+	defer permit.release()
 	var failure *ozerr.Error
 	for failed := 0; failed < len(order); {
 		select {
 		case a := <-responses:
 			if a.err == nil {
-				f.slower(order[:asked], a.node)
+				f.slower(order[:asked], a)
 				return a, nil
 			}
 			failed++
@@ -122,6 +126,10 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 			if asked == len(order) { // a datanode client that ignores its deadline
 				return response{}, ozerr.New(ozerr.Unavailable, "reading: no replica answered in %v",
 					f.c.cfg.ReadTimeout)
+			}
+			if !permit.allows(order[asked-1]) {
+				patience.Reset(f.c.cfg.HedgeAfter / hedgeRetries)
+				continue
 			}
 		case <-ctx.Done():
 			return response{}, ozerr.Ended(ctx, "reading")
@@ -141,13 +149,13 @@ func (c *Client) patience(asked int, order []*commonpb.Node) time.Duration {
 	return c.cfg.HedgeAfter
 }
 
-// slower records that the replicas that were tried before the winner are slow.
-func (f *fetcher) slower(asked []*commonpb.Node, winner *commonpb.Node) {
-	for _, n := range asked {
-		if n == winner {
-			f.c.health.nodeWorks(n.GetId())
-			return
-		}
+// slower records that the replicas that were tried before the winner are slow, unless the winner was slow too.
+func (f *fetcher) slower(asked []*commonpb.Node, winner response) {
+	f.c.health.nodeWorks(winner.node.GetId())
+	if winner.took >= f.c.cfg.HedgeAfter {
+		return
+	}
+	for _, n := range asked[:slices.Index(asked, winner.node)] {
 		f.c.health.nodeSlow(n.GetId())
 	}
 }
@@ -170,6 +178,7 @@ func worse(before *ozerr.Error, a response) *ozerr.Error {
 func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, waiting func()) response {
 	want := known == nil && p.block.GetBlockLength() > usualUnit
 	var a response
+	begun := time.Now()
 	err := Attempt(ctx, c.cfg.ReadTimeout, waiting, func(ctx context.Context) error {
 		if a = c.readVerified(ctx, n, p, known, want); a.err == errNeedList {
 			a = c.readVerified(ctx, n, p, nil, true)
@@ -188,7 +197,7 @@ func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unit
 	case err != nil:
 		c.blameRead(p.block.GetId(), n, err)
 	}
-	a.node, a.err = n, err
+	a.node, a.took, a.err = n, time.Since(begun), err
 	return a
 }
 

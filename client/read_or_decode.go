@@ -50,6 +50,7 @@ type shardRead struct {
 	answers  chan shardAnswer
 	progress signal
 	failure  error
+	waited   bool // a late answer was used, so the datanodes that have not answered are not unusually slow
 }
 
 // readOrDecode fills dst with the range, from its own shard if possible. If that fails or takes longer than
@@ -75,7 +76,7 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) err
 		return err
 	}
 	for i, late := range s.running {
-		if late {
+		if late && !s.waited {
 			c.health.nodeSlow(r.Holders[i].Node.GetId())
 		}
 	}
@@ -110,6 +111,8 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	hedge, silence := time.NewTimer(s.c.cfg.HedgeAfter), time.NewTimer(s.c.cfg.ReadTimeout+overtime)
 	defer hedge.Stop()
 	defer silence.Stop()
+	permit := hedgePermit{c: s.c}
+	defer permit.release()
 	for !s.enough(false) {
 		for !s.enough(true) && s.asked < len(s.Holders) {
 			s.askNext(ctx)
@@ -125,9 +128,10 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 				return a.chunk, nil
 			}
 		case <-hedge.C:
-			for i := range s.running {
-				s.running[i] = true
+			for i, late := range s.running {
+				s.running[i] = late || s.asked == len(s.Holders) || permit.allows(s.Holders[i].Node)
 			}
+			hedge.Reset(s.c.cfg.HedgeAfter / hedgeRetries)
 		case <-s.progress:
 			silence.Reset(s.c.cfg.ReadTimeout + overtime)
 		case <-silence.C: // a datanode client that ignores its deadline
@@ -186,11 +190,11 @@ func (s *shardRead) askNext(ctx context.Context) {
 
 // take records an answer, and reports whether it has the wanted shard.
 func (s *shardRead) take(a shardAnswer) bool {
-	h := s.Holders[a.index]
+	h, late := s.Holders[a.index], s.running[a.index]
 	delete(s.running, a.index)
 	if a.err == nil {
 		s.c.health.nodeWorks(h.Node.GetId())
-		s.got[h.Number] = a.chunk
+		s.got[h.Number], s.waited = a.chunk, s.waited || late
 		return s.isWanted(h)
 	}
 	if s.failure == nil || hope(a.err) > hope(s.failure) {

@@ -1,0 +1,88 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// narrowLinks gives each datanode a link that carries one response at a time, at 3 MiB/s.
+type narrowLinks struct {
+	Nodes
+	busy sync.Map // by node id: a channel that is full while the link is in use
+}
+
+type narrowLink struct {
+	Blocks
+	busy chan struct{}
+}
+
+func (l *narrowLinks) Node(n *commonpb.Node) Blocks {
+	busy, _ := l.busy.LoadOrStore(n.Id, make(chan struct{}, 1))
+	return narrowLink{l.Nodes.Node(n), busy.(chan struct{})}
+}
+
+func (l narrowLink) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	l.busy <- struct{}{}
+	time.Sleep(time.Duration(req.Length) * time.Second / (3 * mib))
+	<-l.busy
+	return l.Blocks.Read(ctx, req, buf)
+}
+
+func readConcurrently(t *testing.T, c *Client, readers int, want []byte) {
+	var wg sync.WaitGroup
+	for range readers {
+		wg.Go(func() {
+			if got, err := get(c, "k", 0, -1); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("read %d of %d bytes: %v", len(got), len(want), err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
+	testenv.WithoutRace(t)
+	testenv.Slow(t)
+	const readers = 24
+	data := testBytes(8*mib, 1)
+	for _, nodes := range []int{3, 6} { // replicas and stripes
+		inStripeWorld(t, nodes, nil, func(t *testing.T, w *stripeWorld, writer *Client) {
+			mustPut(t, writer, "k", data)
+			measure := func(cfg Config) time.Duration {
+				c := New(w, &narrowLinks{Nodes: w}, cfg)
+				defer c.Close()
+				defer time.Sleep(time.Hour) // the links deliver the abandoned responses
+				began := time.Now()
+				readConcurrently(t, c, readers, data)
+				return time.Since(began)
+			}
+			never := DefaultConfig()
+			never.HedgeAfter = time.Hour
+			with, without := measure(DefaultConfig()), measure(never)
+			if t.Logf("%d datanodes: %v with hedging, %v without", nodes, with, without); with > 2*without {
+				t.Error("hedging has more than doubled the time")
+			}
+		})
+	}
+}
+
+func TestManyReadsLeaveHangingDatanodesQuickly(t *testing.T) {
+	data := testBytes(100_000, 1)
+	for _, nodes := range []int{3, 6} {
+		inStripeWorld(t, nodes, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+			mustPut(t, c, "k", data)
+			w.fail(map[int]fault{0: hang, 1: hang})
+			began := time.Now()
+			if readConcurrently(t, c, 100, data); time.Since(began) > 5*c.cfg.HedgeAfter {
+				t.Errorf("with %d datanodes, the reads took %v", nodes, time.Since(began))
+			}
+		})
+	}
+}
