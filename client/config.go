@@ -18,7 +18,7 @@ type Config struct {
 	StragglerAfter time.Duration // a replica that is this much later than enough others has failed, too
 	SpinUp         time.Duration // a write waits this long for a disk that was idle; 0: disks do not spin down
 	ReadTimeout    time.Duration // as WriteTimeout, for one read
-	HedgeAfter     time.Duration // a read that takes longer is also sent to the next replica
+	HedgeAfter     time.Duration // a read that takes longer is also sent to the next replica, see hedgePermit
 	AvoidFor       time.Duration // how long a datanode that failed is avoided
 	Hiccup         time.Duration // wait before a call is retried on a datanode whose connection broke
 	LeaseBatch     int           // block leases fetched at once, per kind of block

@@ -104,7 +104,7 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	ask()
 	patience := time.NewTimer(f.c.patience(asked, order))
 	defer patience.Stop()
-	permit := hedgePermit{c: f.c}
+	permit := hedgePermit{c: f.c, begun: time.Now()}
 	defer permit.release()
 	var failure *ozerr.Error
 	for failed := 0; failed < len(order); {

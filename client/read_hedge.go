@@ -1,6 +1,10 @@
 package client
 
-import "github.com/mini-ozone/mini-ozone/proto/commonpb"
+import (
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+)
 
 // maxHedges is how many late reads of a client may try other datanodes at the same time.
 const maxHedges = 2
@@ -12,15 +16,16 @@ const hedgeRetries = 10
 //
 // If one datanode stalls, the first hedged reads end quickly and mark that datanode, which lets all other reads
 // leave it. If the network or all disks are overloaded, hedged reads take long too. Then the limit keeps them from
-// multiplying the load.
+// multiplying the load. No read waits longer than Config.ReadTimeout for a permit.
 type hedgePermit struct {
-	c    *Client
-	held bool // a place in c.hedges
+	c     *Client
+	begun time.Time // of the read
+	held  bool      // a place in c.hedges
 }
 
 // allows reports whether a read that waits for the datanode late may ask another one now.
 func (p *hedgePermit) allows(late *commonpb.Node) bool {
-	if p.held || p.c.health.isStalled(late.GetId()) {
+	if p.held || p.c.health.isStalled(late.GetId()) || time.Since(p.begun) >= p.c.cfg.ReadTimeout {
 		return true
 	}
 	p.held = p.c.hedges.TryAcquire(1)

@@ -86,3 +86,15 @@ func TestManyReadsLeaveHangingDatanodesQuickly(t *testing.T) {
 		})
 	}
 }
+
+func TestReadWithoutPermitStillLeavesAHangingDatanode(t *testing.T) {
+	data := testBytes(100_000, 1)
+	for _, nodes := range []int{3, 6} {
+		inStripeWorld(t, nodes, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+			mustPut(t, c, "k", data)
+			w.fail(map[int]fault{0: hangForever, 1: hangForever})
+			c.hedges.TryAcquire(maxHedges)
+			readConcurrently(t, c, 10, data)
+		})
+	}
+}

@@ -37,6 +37,7 @@ type shardRange struct {
 type shardAnswer struct {
 	index int
 	chunk *chunk
+	took  time.Duration
 	err   error
 }
 
@@ -45,7 +46,7 @@ type shardRead struct {
 	shardRange
 	c        *Client
 	asked    int          // holders
-	running  map[int]bool // by index of the holder; true: the answer is late
+	running  map[int]bool // by index of the holder; true: the answer is late, and may be replaced
 	got      []*chunk     // by shard
 	answers  chan shardAnswer
 	progress signal
@@ -54,7 +55,8 @@ type shardRead struct {
 }
 
 // readOrDecode fills dst with the range, from its own shard if possible. If that fails or takes longer than
-// Config.HedgeAfter, it also reads other shards. Each call has its own memory, so a late one cannot change dst.
+// Config.HedgeAfter, it also reads other shards (see hedgePermit).
+// Each call has its own memory, so a late one cannot change dst.
 // The error is BlockNotFound or ChecksumMismatch only if another attempt with these holders is futile.
 func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) error {
 	r.Holders = c.bestFirst(r)
@@ -111,7 +113,7 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	hedge, silence := time.NewTimer(s.c.cfg.HedgeAfter), time.NewTimer(s.c.cfg.ReadTimeout+overtime)
 	defer hedge.Stop()
 	defer silence.Stop()
-	permit := hedgePermit{c: s.c}
+	permit := hedgePermit{c: s.c, begun: time.Now()}
 	defer permit.release()
 	for !s.enough(false) {
 		for !s.enough(true) && s.asked < len(s.Holders) {
@@ -170,7 +172,7 @@ func (s *shardRead) askNext(ctx context.Context) {
 	}
 	s.running[index] = false
 	s.c.start(func() {
-		ch := s.c.chunks.get(s.Room)
+		ch, begun := s.c.chunks.get(s.Room), time.Now()
 		err := Attempt(ctx, s.c.cfg.ReadTimeout, s.progress.send, func(ctx context.Context) (err error) {
 			ch.data, err = s.Read(ctx, h, ch.mem[:s.Room:s.Room])
 			return err
@@ -184,17 +186,18 @@ func (s *shardRead) askNext(ctx context.Context) {
 		if err != nil && ctx.Err() == nil && s.Failed != nil {
 			s.Failed(h, err)
 		}
-		s.answers <- shardAnswer{index, ch, err}
+		s.answers <- shardAnswer{index, ch, time.Since(begun), err}
 	})
 }
 
 // take records an answer, and reports whether it has the wanted shard.
 func (s *shardRead) take(a shardAnswer) bool {
-	h, late := s.Holders[a.index], s.running[a.index]
+	h := s.Holders[a.index]
 	delete(s.running, a.index)
 	if a.err == nil {
 		s.c.health.nodeWorks(h.Node.GetId())
-		s.got[h.Number], s.waited = a.chunk, s.waited || late
+		s.got[h.Number] = a.chunk
+		s.waited = s.waited || a.took >= s.c.cfg.HedgeAfter
 		return s.isWanted(h)
 	}
 	if s.failure == nil || hope(a.err) > hope(s.failure) {

@@ -93,7 +93,7 @@ type health struct {
 	failed   recent[string] // nodes
 	full     recent[string] // those of the failed nodes that only had no room
 	slow     recent[string] // nodes from which a read took so long that another replica was tried
-	answered recent[string] // nodes that have answered a read within busyFor
+	answered recent[string] // nodes that have answered within busyFor
 	closed   recent[uint64] // containers
 	reported recent[replicaKey]
 }
@@ -133,7 +133,7 @@ func (h *health) nodeWorks(id string) {
 	h.answered.add(id, busyFor)
 }
 
-// isStalled reports whether the node is slow and has stopped answering reads.
+// isStalled reports whether the node is slow and has stopped answering.
 func (h *health) isStalled(id string) bool { return h.slow.has(id) && !h.answered.has(id) }
 
 // isSlow reports whether a recent call to the node failed, or a read was slow.

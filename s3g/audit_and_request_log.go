@@ -133,7 +133,7 @@ func (g *gateway) logRequest(o *request.Outcome) {
 func storeFailed(o *request.Outcome) bool {
 	w := o.Response
 	if w.Abort {
-		return o.Request.Context().Err() == nil
+		return !w.Undelivered && o.Request.Context().Err() == nil
 	}
 	return w.Status >= http.StatusInternalServerError && w.Status != http.StatusNotImplemented
 }

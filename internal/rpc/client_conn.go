@@ -13,6 +13,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
+// settleTime is how long an abandoned call waits for a transfer from or to its memory that
+// has begun. If the peer does not finish it in that time, the connection is closed. That fails all
+// other calls on the connection, so the time must be enough for a congested link.
+const settleTime = 10 * time.Second
+
 // clientConn is a client's connection and the calls on it.
 type clientConn struct {
 	*link
@@ -190,15 +195,14 @@ func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, 
 }
 
 // await returns when the call has ended and its memory is no longer used. An error means
-// that there is no response. A transfer that has begun is completed, because other calls share the connection.
-// If the peer stops in the middle of it, watch closes the link.
+// that there is no response.
 func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method string, sending bool) error {
 	var gaveUp error
 	select {
 	case <-c.done:
 	case <-ctx.Done():
 		if cc.remove(id) == nil {
-			<-c.done // the response is being read
+			cc.settle(c.done) // the response is being read
 			break
 		}
 		gaveUp = ozerr.Ended(ctx, method+" on "+cc.addr)
@@ -207,12 +211,29 @@ func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method stri
 		}
 	}
 	if sending {
-		<-c.sent
+		cc.settle(c.sent)
 	}
 	if gaveUp != nil {
 		return gaveUp
 	}
 	return c.err
+}
+
+// settle waits for a transfer to end. Closing the link ends it.
+func (cc *clientConn) settle(done <-chan struct{}) {
+	select {
+	case <-done:
+		return
+	default:
+	}
+	t := time.NewTimer(settleTime)
+	defer t.Stop()
+	select {
+	case <-done:
+	case <-t.C:
+		cc.fail(ozerr.New(ozerr.Unavailable, "the peer stopped in the middle of a frame"))
+		<-done
+	}
 }
 
 // result decodes the response and frees it.

@@ -36,7 +36,7 @@
 //
 // # Promises
 //
-//   - A call ends with its ctx, but a payload that is being transferred is completed first.
+//   - A call ends with its ctx, but a payload that is being transferred gets 10 seconds more.
 //   - A stream without any data, not even a pong, is closed, which ends its calls.
 //   - After a call has returned, the memory passed to it (in, buf, req, resp) is not used.
 //   - A small call does not wait behind a large payload, which has a connection of its own.

@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"io"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -41,18 +40,14 @@ func (l *link) watch(every, timeout time.Duration, ping bool) {
 // pongEvery is how often a server shows that it is alive while it receives a payload.
 const pongEvery = time.Second
 
-// readRequestPayload fills dst. On a slow link it sends pongs unasked, because the client's ping waits behind the
-// payload.
-func (l *link) readRequestPayload(dst []byte) error {
-	for last := time.Now(); len(dst) > 0; {
-		n, err := io.ReadAtLeast(l.in, dst, 1)
-		if err != nil {
-			return err
-		}
-		if dst = dst[n:]; time.Since(last) >= pongEvery {
-			last = time.Now()
-			l.signal(kindPong, 0)
-		}
+// payloadReader reads the payloads of requests. It sends pongs unasked, because on a slow link the client's ping
+// waits behind the payloads.
+type payloadReader serverConn
+
+func (r *payloadReader) Read(p []byte) (int, error) {
+	if time.Since(r.lastPong) >= pongEvery {
+		r.lastPong = time.Now()
+		r.signal(kindPong, 0)
 	}
-	return nil
+	return r.in.Read(p)
 }

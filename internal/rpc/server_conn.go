@@ -2,7 +2,9 @@ package rpc
 
 import (
 	"context"
+	"io"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,6 +16,8 @@ type serverConn struct {
 	*link
 	server *Server
 	ctx    context.Context // the server's, with the connection's end for ConnClosed
+
+	lastPong time.Time // see payloadReader
 
 	mu      sync.Mutex
 	cancels map[uint64]context.CancelFunc // of the running calls; nil after the link is lost
@@ -88,7 +92,7 @@ func (sc *serverConn) receive(f frame) error {
 		return sc.refuse(f, busy("the server has no memory for more payloads"), true)
 	}
 	in := sc.pool.get(n)
-	if err := sc.readRequestPayload(in.b); err != nil {
+	if _, err := io.ReadFull((*payloadReader)(sc), in.b); err != nil {
 		in.free()
 		f.content.free()
 		sc.server.bytes.Release(int64(n))
@@ -107,9 +111,10 @@ func (sc *serverConn) refuse(f frame, err error, begun bool) error {
 	}
 	if head, encErr := sc.encode(header{kind: kindResponse, flags: flagError, call: f.call}, "", "", ozerr.ToProto(err),
 		0); encErr == nil {
-		_ = sc.send(outgoing{call: f.call, head: head}) // skip notices a closed link
+		_ = sc.send(outgoing{call: f.call, head: head}) // the next read notices a closed link
 	}
-	return sc.skip(f.header.payload)
+	_, err = io.CopyN(io.Discard, (*payloadReader)(sc), int64(f.header.payload))
+	return err
 }
 
 // start runs a call on its own goroutine. Server.Close waits for it, unless it hangs; see Server.Close.

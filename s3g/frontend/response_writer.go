@@ -12,13 +12,14 @@ import (
 type Writer struct {
 	http.ResponseWriter
 
-	Status  int       // 0: nothing has been sent
-	Started time.Time // when the headers were sent
-	Bytes   int64     // sent of the body
-	Abort   bool      // break the connection at the end
-	Vary    []string  // replaces the Vary header when the headers are sent, unless nil
-	Isolate bool      // browsers open the response in a sandbox
-	Ticket  *Ticket   // of the request; nil before it has been admitted
+	Status      int       // 0: nothing has been sent
+	Started     time.Time // when the headers were sent
+	Bytes       int64     // sent of the body
+	Abort       bool      // break the connection at the end
+	Undelivered bool      // a write to the client has failed
+	Vary        []string  // replaces the Vary header when the headers are sent, unless nil
+	Isolate     bool      // browsers open the response in a sandbox
+	Ticket      *Ticket   // of the request; nil before it has been admitted
 
 	size   int64   // of the body, 0 if it is unknown
 	head   bool    // the response has no body
@@ -128,6 +129,7 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 		n, err = w.ResponseWriter.Write(p)
 	}
 	w.Bytes += int64(n)
+	w.Undelivered = w.Undelivered || err != nil
 	return n, err
 }
 
