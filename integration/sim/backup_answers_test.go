@@ -17,6 +17,7 @@ import (
 )
 
 func TestResumeNoticesASlowRound(t *testing.T) {
+	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	var call atomic.Pointer[func(*http.Request)]
 	change := func(cfg *backup.Config) { cfg.Transport = onRequest{cfg.Transport, &call} }

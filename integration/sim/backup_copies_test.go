@@ -215,6 +215,7 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 
 // TestJunkAmongThePoints adds files that only have the names of points, and then damages true ones.
 func TestJunkAmongThePoints(t *testing.T) {
+	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withBackup(t, true, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
@@ -299,6 +300,7 @@ func TestStoreThatListsNoVersions(t *testing.T) {
 }
 
 func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
+	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.kill("s3g1")
