@@ -23,7 +23,7 @@ type hedgePermit struct {
 	held  bool      // a place in c.hedges
 }
 
-// allows reports whether a read that waits for the datanode late may ask another one now.
+// allows reports whether the read may ask another datanode now. late is the datanode that has not answered.
 func (p *hedgePermit) allows(late *commonpb.Node) bool {
 	if p.held || p.c.health.isStalled(late.GetId()) || time.Since(p.begun) >= p.c.cfg.ReadTimeout {
 		return true

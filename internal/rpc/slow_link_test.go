@@ -89,3 +89,14 @@ func TestAbandonedCallsDoNotHarmTheNextCall(t *testing.T) {
 		})
 	}
 }
+
+// The whole payload would take a minute, and the server never falls silent.
+func TestAbandonedTransferHasATimeLimit(t *testing.T) {
+	overSlowLink(t, func(t *testing.T, c *Client) {
+		began := time.Now()
+		_, err := c.CallBulk(within(t, time.Second), "write", &dnpb.WriteRequest{}, make([]byte, MaxPayload), nil, nil)
+		if took := time.Since(began); err == nil || took > 11*time.Second {
+			t.Errorf("the call returned %v after %v", err, took)
+		}
+	})
+}
