@@ -26,8 +26,8 @@ PROCESSES = $(filter-out %/integration/sim %/integration/conformance,$(shell go 
 # These have no code but their tests, which check files: see the targets rules and analysis.
 CHECKS := $(MODULE)/internal/coderules $(MODULE)/release
 # All others are unit tests. The slowest start first, so that none is left alone at the end.
-SLOWEST := $(addprefix $(MODULE)/,integration/sim standalone s3g s3g/replication s3g/migrate/s3import \
-  s3g/minio/admin datanode om om/raftnode s3g/frontend/withstore datanode/store om/state client)
+SLOWEST := $(addprefix $(MODULE)/,integration/sim internal/standalone s3g s3g/replication s3g/migrate/s3import \
+  s3g/minio/admin datanode om om/raftnode s3g/frontend/withstore datanode/store om/state internal/client)
 UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list ./...))
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.
@@ -54,7 +54,7 @@ PROCESS_FLAGS := -vet=off -timeout 30m -p 1 -parallel 3
 RACE_PROCESSES = $(filter-out %/integration,$(PROCESSES))
 VERBOSE_TEST := $(GOTESTSUM) --format standard-verbose
 # These define the bytes on disks and in backups.
-FORMATS := ./internal/crc32c ./internal/ombackup ./client/stripe ./datanode/store/format ./om/table ./s3g/encryption/sse
+FORMATS := ./internal/crc32c ./internal/ombackup ./internal/client/stripe ./datanode/store/format ./om/table ./s3g/encryption/sse
 step = @echo "== $$(date +%T) $(1)"
 # The tests in release/ check the Helm chart and the workflows, and build Helm first.
 ANALYSIS := go build -C internal/lint -o $(CURDIR)/bin/lint . && bin/lint ./... && go test -timeout 30m ./release \
@@ -239,7 +239,7 @@ rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MIN
 .PHONY: beside-minio
 beside-minio: ## the tests that need the real minio and mc in PATH, which .ci/peers downloads; dex is optional
 	@for program in minio mc; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
-	go test -count=1 -p 1 -timeout 60m ./cli/root ./cli/minio/mc ./s3g/minio/admin ./s3g/replication
+	go test -count=1 -p 1 -timeout 60m ./internal/cli/root ./internal/cli/minio/mc ./s3g/minio/admin ./s3g/replication
 	go test -count=1 -timeout 30m ./integration -run '^Test(SingleSignOnWithDex|FireInACluster|HiddenAndForgedPoints)$$'
 
 # The kernel runs the programs with qemu-user, once Debian's qemu-user-static and binfmt-support are installed.

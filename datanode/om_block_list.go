@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/client/stripe"
 	"github.com/mini-ozone/mini-ozone/datanode/store"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/stripe"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"

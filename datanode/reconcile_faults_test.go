@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 

@@ -21,9 +21,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/standalone"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
 // Cluster is a running store.

@@ -12,7 +12,7 @@ import (
 	"mvdan.cc/sh/v3/interp"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/mini-ozone/mini-ozone/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/cli"
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/rs/zerolog"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets/cors"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/imported"

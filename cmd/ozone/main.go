@@ -13,8 +13,8 @@ import (
 
 	_ "golang.org/x/crypto/x509roots/fallback" // the image has no certificates
 
-	"github.com/mini-ozone/mini-ozone/cli/minio/image"
-	"github.com/mini-ozone/mini-ozone/cli/root"
+	"github.com/mini-ozone/mini-ozone/internal/cli/minio/image"
+	"github.com/mini-ozone/mini-ozone/internal/cli/root"
 )
 
 func main() {

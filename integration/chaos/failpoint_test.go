@@ -26,7 +26,7 @@ func inSource(t *testing.T) []string {
 	t.Helper()
 	hit := regexp.MustCompile(`failpoint\.Hit\("([^"]+)"\)`)
 	var found []string
-	for _, dir := range []string{"client", "om", "datanode", "s3g"} {
+	for _, dir := range []string{"internal/client", "om", "datanode", "s3g"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, d os.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mini-ozone/mini-ozone/client/dnclient"
-	"github.com/mini-ozone/mini-ozone/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"

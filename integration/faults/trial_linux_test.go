@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client/omclient"
 	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 

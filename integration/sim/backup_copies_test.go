@@ -15,8 +15,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/backup/place"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/restore"
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/backup"
+	"github.com/mini-ozone/mini-ozone/internal/backup/restore"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )

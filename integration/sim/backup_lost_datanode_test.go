@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/cli"
-	backupcommand "github.com/mini-ozone/mini-ozone/cli/backup"
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+	backupcommand "github.com/mini-ozone/mini-ozone/internal/cli/backup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 // ledger sends S3 requests, and keeps the facts that their responses have established for good. It is safe for

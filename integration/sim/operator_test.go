@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration/chaos"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 

@@ -3,6 +3,7 @@ package coderules
 import (
 	"maps"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -10,16 +11,17 @@ import (
 
 const module = "github.com/mini-ozone/mini-ozone/"
 
-// layers lists the top-level folders from the bottom up. A package may import only its own folder and the folders of
-// lower layers. The datanode is above the client because it reads blocks from other datanodes.
+// layers lists folders from the bottom up. A package belongs to the innermost listed folder that contains it, and may
+// import only that folder and the folders of lower layers. The datanode is above the client because it reads blocks
+// from other datanodes.
 var layers = [][]string{
 	{"proto"},
 	{"internal"},
-	{"om", "client"},
-	{"datanode", "s3g", "backup"},
-	{"standalone"},
+	{"om", "internal/client"},
+	{"datanode", "s3g", "internal/backup"},
+	{"internal/standalone"},
 	{"ozonetest"},
-	{"cli"},
+	{"internal/cli"},
 	{"cmd", "integration", "release"},
 }
 
@@ -38,7 +40,7 @@ var rules = []rule{
 		why: "the gateway's types are the client's plain structs"},
 	{from: []string{"om/fleet"}, to: []string{"om/membership", "om/blocks", "om/repair", "om/lifecycle", "om/events", "om/secrets", "om/raftnode"},
 		why: "the other parts of om build on the fleet"},
-	{from: []string{"om/check"}, to: []string{"om/...", "client/...", "datanode/...", "internal/crc32c", "internal/s3rules/...", "internal/ombackup"},
+	{from: []string{"om/check"}, to: []string{"om/...", "internal/client/...", "datanode/...", "internal/crc32c", "internal/s3rules/...", "internal/ombackup"},
 		why: "the check shares no code with what it checks"},
 	{from: []string{"om/blocks"}, to: []string{"om/repair/...", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
 	{from: []string{"om/repair"}, to: []string{"om/blocks", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
@@ -55,23 +57,23 @@ var rules = []rule{
 		why: "the lowest packages import nothing of ours"},
 	{from: []string{"datanode/vfs"}, to: []string{"..."}, except: "internal/system/fileid",
 		why: "the file system needs only system calls"},
-	{from: []string{"s3g/sigv4", "s3g/s3xml"}, to: []string{"client/...", "internal/...", "proto/...", "s3g/payload/..."},
+	{from: []string{"s3g/sigv4", "s3g/s3xml"}, to: []string{"internal/...", "proto/...", "s3g/payload/..."},
 		why: "parsers of S3's formats know only its errors"},
 }
 
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"backup":          {"cmd/s3g/main.go", "standalone/backup.go"},
-	"cli/backup":      {"cli/root/root.go"},
-	"cli/minio":       {"cmd/ozone/main.go", "cli/root/root.go"},
-	"s3g/minio":       {"s3g/optional.go"},
-	"s3g/migrate":     {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cli/s3/import"},
-	"s3g/website":     {"s3g/optional.go", "s3g/routes.go"},
-	"s3g/replication": {"s3g/optional.go", "cli/s3/replicate"},
-	"s3g/s3client":    nil,
-	"s3g/veeam":       {"s3g/optional.go"},
-	"s3g/accesslog":   {"s3g/optional.go"},
+	"internal/backup":     {"cmd/s3g/main.go", "internal/standalone/backup.go"},
+	"internal/cli/backup": {"internal/cli/root/root.go"},
+	"internal/cli/minio":  {"cmd/ozone/main.go", "internal/cli/root/root.go"},
+	"s3g/minio":           {"s3g/optional.go"},
+	"s3g/migrate":         {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "internal/cli/s3/import"},
+	"s3g/website":         {"s3g/optional.go", "s3g/routes.go"},
+	"s3g/replication":     {"s3g/optional.go", "internal/cli/s3/replicate"},
+	"s3g/s3client":        nil,
+	"s3g/veeam":           {"s3g/optional.go"},
+	"s3g/accesslog":       {"s3g/optional.go"},
 }
 
 func TestOptionalParts(t *testing.T) {
@@ -137,12 +139,14 @@ func listImports(t *testing.T) map[string]imports {
 
 func TestLayers(t *testing.T) {
 	layerOf := func(pkg string) (folder string, layer int) {
-		folder, _, _ = strings.Cut(pkg, "/")
-		layer = slices.IndexFunc(layers, func(folders []string) bool { return slices.Contains(folders, folder) })
-		if layer < 0 {
-			t.Fatalf("the folder %s is in no layer", folder)
+		for folder = pkg; folder != "."; folder = path.Dir(folder) {
+			layer = slices.IndexFunc(layers, func(folders []string) bool { return slices.Contains(folders, folder) })
+			if layer >= 0 {
+				return folder, layer
+			}
 		}
-		return folder, layer
+		t.Fatalf("the package %s is in no layer", pkg)
+		return "", 0
 	}
 	for pkg, imported := range listImports(t) {
 		folder, layer := layerOf(pkg)

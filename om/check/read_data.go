@@ -1,4 +1,5 @@
-// Every byte of every copy is read. Pieces are decoded from their description in client/stripe, and not by its code.
+// Every byte of every copy is read. Pieces are decoded from their description in internal/client/stripe,
+// and not by its code.
 
 package check
 

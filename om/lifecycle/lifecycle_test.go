@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// snapshotRoot is the folder in which clients see the snapshots of a bucket (package client/snapshotpath).
+// snapshotRoot is the folder in which clients see the snapshots of a bucket (package internal/client/snapshotpath).
 const snapshotRoot = ".snapshot/"
 
 // checkFolderEmpty fails if stored objects would hide the named snapshot, or the list of snapshots if name is "".

@@ -253,7 +253,7 @@ func (x *Node) GetMachine() string {
 }
 
 // Encoding says how a container is encoded: each block is cut into `data` pieces, and `parity` further pieces are
-// computed from these (see client/stripe). Shard i of the container has piece i of every block. Any `data` of all
+// computed from these (see internal/client/stripe). Shard i of the container has piece i of every block. Any `data` of all
 // pieces are enough to read the block.
 type Encoding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`

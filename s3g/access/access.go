@@ -7,7 +7,7 @@ import (
 	"crypto/x509"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/cache"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 

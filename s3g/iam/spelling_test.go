@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 // protected are parameters that name something that the caller in FuzzDeny has no right to.

@@ -3,7 +3,7 @@ package objects
 import (
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 func TestOnlyTheRangeOfAPartIsShared(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/smithy-go"
 	"github.com/minio/minio-go/v7"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 // Conditions of reads have one of three results. Those of writes are valid or refused.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/mini-ozone/mini-ozone/client"
-	"github.com/mini-ozone/mini-ozone/client/snapshotpath"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend/forwarded"

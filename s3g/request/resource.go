@@ -1,6 +1,6 @@
 package request
 
-import "github.com/mini-ozone/mini-ozone/client"
+import "github.com/mini-ozone/mini-ozone/internal/client"
 
 // Resource is what a request is about, as om returned it. The decision, the handler and the response use the
 // same values, so a request returns and changes exactly what was authorized. Each part is looked up when it

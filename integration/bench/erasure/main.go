@@ -16,8 +16,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 // The buckets. Both get the same objects.

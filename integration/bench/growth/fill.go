@@ -15,9 +15,9 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/client"
 	"github.com/mini-ozone/mini-ozone/integration/bench"
-	"github.com/mini-ozone/mini-ozone/standalone"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
 // writers is the number of keys that are written concurrently. Large log entries are cheaper.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 

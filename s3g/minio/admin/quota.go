@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"github.com/mini-ozone/mini-ozone/client"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )

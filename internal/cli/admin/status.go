@@ -1,0 +1,201 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// statusTimeout is how long the status command waits for a leader, which itself waits up to two seconds for silent
+// servers. Elections are faster.
+const statusTimeout = 5 * time.Second
+
+func newStatusCommand(s *cli.Session) *cobra.Command {
+	var asJSON, check bool
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show whether everything is fine, and what to do if not",
+		Long: `Show how many disks may fail, whether everything is fine, and how full the cluster is. If
+something is wrong, the command says what it means and what to do. An ERROR affects objects now;
+a WARNING should be repaired soon.
+
+  ozone admin status
+  ozone admin status --check || notify-operator`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+			defer cancel()
+			status, err := c.Status(ctx)
+			if err != nil {
+				return err
+			}
+			if j := statusJSONOf(status); asJSON {
+				err = cli.PrintJSON(s.Out, j)
+			} else {
+				err = printStatus(s.Out, j, status.Encoding)
+			}
+			if err == nil && check && len(status.Problems) > 0 {
+				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(status.Problems), "problem", ""))
+			}
+			return err
+		}),
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&check, "check", false, "fail if there is a problem")
+	return cmd
+}
+
+func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) error {
+	var b strings.Builder
+	fmt.Fprintln(&b, s.Safety.Summary)
+	if s.Healthy {
+		b.WriteString("Everything is fine.\n")
+	}
+	b.WriteString("\n")
+	for _, p := range s.Problems {
+		fmt.Fprintf(&b, "%s: %s\n", p.Severity, p.Title)
+		for _, item := range p.Items {
+			fmt.Fprintf(&b, "    %s\n", item)
+		}
+		fmt.Fprintf(&b, "  %s\n  What to do: %s\n\n", p.Meaning, p.Action)
+	}
+	fmt.Fprintf(&b, "Objects    %s, %s\n",
+		english.Plural(int(s.Objects), "version", ""), humanize.IBytes(s.ObjectBytes))
+	if s.HistoryBytes > 0 {
+		fmt.Fprintf(&b, "History    %s of deleted and overwritten objects, for undo and snapshots\n",
+			humanize.IBytes(s.HistoryBytes))
+	}
+	b.WriteString(encodingSummary(encoding))
+	if len(s.Disks) > 0 {
+		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
+	}
+	fmt.Fprintf(&b, "Space      room for %s of objects; %s of %s used\n", humanize.IBytes(s.RoomBytes),
+		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.CapacityBytes))
+	if !s.Full.IsZero() {
+		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
+	}
+	if len(s.Disks) == 0 {
+		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "metadata server", ""),
+			english.Plural(s.Datanodes, "datanode", ""))
+	}
+	fmt.Fprintf(&b, "Check      %s\n", describeChecks(s))
+	for _, j := range s.Jobs {
+		fmt.Fprintf(&b, "%-10s %s\n", j.Title, j.Summary)
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// describeChecks says when a check has last passed.
+func describeChecks(s statusJSON) string {
+	ago := func(t time.Time) string {
+		if time.Since(t) < time.Minute { // also if om's clock is ahead
+			return "just now"
+		}
+		return humanize.Time(t)
+	}
+	switch {
+	case s.CheckPassed.IsZero():
+		return "none has passed yet"
+	case s.DataCheckPassed.IsZero():
+		return "passed " + ago(s.CheckPassed)
+	case s.DataCheckPassed.Equal(s.CheckPassed):
+		return "passed " + ago(s.CheckPassed) + ", and read all data"
+	}
+	return fmt.Sprintf("passed %s; all data were last read %s", ago(s.CheckPassed), ago(s.DataCheckPassed))
+}
+
+// countDisks says how many disks of a store work.
+func countDisks(all []diskJSON) string {
+	count := map[string]int{}
+	for _, d := range all {
+		count[d.State]++
+	}
+	members := len(all) - count[client.DiskUnused]
+	return fmt.Sprintf("%d of %d working", members-count[client.DiskLost], members)
+}
+
+type statusJSON struct {
+	Safety        client.Safety `json:"safety"`
+	Healthy       bool          `json:"healthy"`
+	Problems      []problemJSON `json:"problems"`
+	Objects       uint64        `json:"objects"`
+	ObjectBytes   uint64        `json:"objectBytes"`
+	HistoryBytes  uint64        `json:"historyBytes,omitempty"`
+	UsedBytes     uint64        `json:"usedBytes"`
+	FreeBytes     uint64        `json:"freeBytes"`
+	CapacityBytes uint64        `json:"capacityBytes"`
+	Full          time.Time     `json:"full,omitzero"`
+	OMs           int           `json:"oms"`
+	Datanodes     int           `json:"datanodes"`
+	Encoding      *encodingJSON `json:"encoding,omitempty"`
+	Disks         []diskJSON    `json:"disks,omitempty"`
+	RoomBytes     uint64        `json:"roomBytes"`
+	Jobs          []jobJSON     `json:"jobs,omitempty"`
+
+	CheckPassed     time.Time `json:"checkPassed,omitzero"`
+	DataCheckPassed time.Time `json:"dataCheckPassed,omitzero"`
+}
+
+type jobJSON struct {
+	Job      string    `json:"job"`
+	Title    string    `json:"title"`
+	Summary  string    `json:"summary"`
+	Complete time.Time `json:"complete,omitzero"`
+	Waiting  uint64    `json:"waiting"`
+	Failed   uint64    `json:"failed"`
+}
+
+type problemJSON struct {
+	Kind     string   `json:"kind"`
+	Count    uint64   `json:"count,omitempty"`
+	Severity string   `json:"severity"`
+	Title    string   `json:"title"`
+	Meaning  string   `json:"meaning"`
+	Action   string   `json:"action"`
+	Items    []string `json:"items,omitempty"`
+}
+
+func statusJSONOf(s client.ClusterStatus) statusJSON {
+	out := statusJSON{
+		Safety:        s.Safety,
+		Healthy:       len(s.Problems) == 0,
+		Problems:      []problemJSON{},
+		Objects:       s.Objects,
+		ObjectBytes:   s.ObjectBytes,
+		HistoryBytes:  s.PastBytes,
+		UsedBytes:     s.UsedBytes,
+		FreeBytes:     s.FreeBytes,
+		CapacityBytes: s.CapacityBytes,
+		Full:          s.Full,
+		OMs:           s.OMs,
+		Datanodes:     s.Datanodes,
+		Encoding:      encodingJSONOf(s.Encoding),
+		Disks:         disksJSONOf(s.Disks),
+		RoomBytes:     s.RoomBytes,
+
+		CheckPassed:     s.CheckPassed,
+		DataCheckPassed: s.DataCheckPassed,
+	}
+	for _, j := range s.Jobs {
+		out.Jobs = append(out.Jobs, jobJSON{j.Job, j.Title, j.Summary(), j.Complete, j.Waiting, j.Failed})
+	}
+	for _, p := range s.Problems {
+		severity := "WARNING"
+		if p.Error {
+			severity = "ERROR"
+		}
+		out.Problems = append(out.Problems,
+			problemJSON{p.Kind, p.Count, severity, p.Title, p.Meaning, p.Action, p.Items})
+	}
+	return out
+}

@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+)
+
+// OMBudget limits a request to om, including the time for a change of leader.
+const OMBudget = 6 * time.Second
+
+// ConnectWithin returns a function for Environment.Connect that uses the network. Requests
+// to om fail after budget.
+func ConnectWithin(budget time.Duration) func(context.Context, []string, []byte) (Cluster, func() error, error) {
+	return func(ctx context.Context, oms []string, key []byte) (Cluster, func() error, error) {
+		first, err := probe(ctx, oms)
+		if err != nil {
+			return nil, nil, err
+		}
+		oms = slices.Concat([]string{first},
+			slices.DeleteFunc(slices.Clone(oms), func(a string) bool { return a == first }))
+		network := rpc.ClientOptions{Key: key}
+		om, err := omclient.New(oms, omclient.Options{Budget: budget, RPC: network})
+		if err != nil {
+			return nil, nil, err
+		}
+		cfg := client.DefaultConfig()
+		cfg.OMTimeout = budget
+		datanodes := dnclient.NewPool(dnclient.Options{RPC: network})
+		c := client.New(om, datanodes, cfg)
+		closeAll := func() error { return errors.Join(c.Close(), datanodes.Close(), om.Close()) }
+		return c, closeAll, nil
+	}
+}
+
+// dialTimeout limits the wait for an om that does not accept connections.
+const dialTimeout = 3 * time.Second
+
+// OMAddressKey is the configuration key of om's address.
+const OMAddressKey = "ozone.om.address"
+
+// Config loads the configuration that the global flags select and prints its warnings.
+func (s *Session) Config() (*conf.Config, error) {
+	c, err := conf.Load(conf.Options{File: s.confPath, Defines: s.defines, Environ: s.Vars})
+	if err != nil {
+		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
+	}
+	for _, w := range c.Warnings() {
+		fmt.Fprintln(s.Err, "Warning:", w)
+	}
+	return c, nil
+}
+
+// OMs returns the addresses of om and the admin key, which is nil in open mode. host comes from a URI.
+func (s *Session) OMs(host string) (addresses []string, key []byte, err error) {
+	c, err := s.StoreConfig(host)
+	if err != nil {
+		return nil, nil, err
+	}
+	if addresses, err = s.omAddresses(c, host); err != nil {
+		return nil, nil, err
+	}
+	key, err = AdminKey(c)
+	return addresses, key, err
+}
+
+// omAddresses returns the addresses of om: --om, or else host unless that is the name of
+// the configured service, or else the configured addresses.
+func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
+	service, err := c.Service()
+	if err != nil {
+		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
+	}
+	if service != "" && s.om == "" && (host == "" || host == service) {
+		oms, err := c.OMAddresses()
+		return oms, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
+	}
+	configured := c.Dial(OMAddressKey)
+	_, port, err := net.SplitHostPort(configured)
+	if err != nil {
+		return nil, ozerr.New(ozerr.InvalidArgument,
+			"no metadata server is configured: set %s or use --om host:port", OMAddressKey)
+	}
+	switch {
+	case s.om != "":
+		return []string{withPort(s.om, port)}, nil
+	case host != "":
+		return []string{withPort(host, port)}, nil
+	}
+	return []string{configured}, nil
+}
+
+func withPort(host, port string) string {
+	if _, _, err := net.SplitHostPort(host); err == nil {
+		return host
+	}
+	return net.JoinHostPort(strings.Trim(host, "[]"), port)
+}
+
+// probe returns the first of the addresses that accepts a connection. The client itself retries
+// for longer, because an om may be restarting; probe reports a wrong address within seconds.
+func probe(ctx context.Context, oms []string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	type result struct {
+		address string
+		err     error
+	}
+	results := make(chan result, len(oms))
+	for _, address := range oms {
+		go func() { results <- result{address, dialOnce(ctx, address)} }()
+	}
+	var failed []error
+	for range oms {
+		r := <-results
+		if r.err == nil {
+			return r.address, nil
+		}
+		failed = append(failed, r.err)
+	}
+	return "", &ozerr.Error{
+		Code: ozerr.Unavailable,
+		Message: fmt.Sprintf(
+			"no metadata server answers at %s; "+
+				"is it running? (see \"systemctl status ozone\"; \"ozone local run\" starts a test store; "+
+				"--om host:port names another)",
+			strings.Join(oms, ", ")),
+		Err: errors.Join(failed...),
+	}
+}
+
+func dialOnce(ctx context.Context, address string) error {
+	var d net.Dialer
+	c, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return c.Close()
+}

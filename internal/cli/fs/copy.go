@@ -1,0 +1,81 @@
+package fs
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+)
+
+// transfer calls do for each key of the sources, with its new name.
+func (f *files) transfer(ctx context.Context, args []string, force bool, do func(from, to client.KeyRef) error) error {
+	sources, to := args[:len(args)-1], args[len(args)-1]
+	many := len(sources) > 1
+	return f.each(ctx, sources, func(found file) error {
+		if found.Key == "" {
+			return fmt.Errorf("`%s' is not in a bucket", found.place)
+		}
+		p, err := f.target(ctx, to, found.base(), many)
+		many = true // a pattern may have further matches
+		if err == nil && !force {
+			err = f.free(ctx, p)
+		}
+		if err != nil {
+			return err
+		}
+		if found.folder && found.BucketRef() == p.BucketRef() && strings.HasPrefix(p.Key+"/", found.Key+"/") {
+			return fmt.Errorf("`%s' is in `%s'", p, found.place)
+		}
+		names, prefix, err := f.keysOf(ctx, found)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			target := p.KeyRef()
+			if found.folder {
+				target.Key += "/" + strings.TrimPrefix(name, prefix)
+			}
+			if err := do(client.KeyRef{BucketRef: found.BucketRef(), Key: name}, target); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func copyFiles(ctx context.Context, f *files, given flags, args []string) error {
+	return f.transfer(ctx, args, given.has("f"), func(from, to client.KeyRef) error {
+		if err := f.checkRedundancy(ctx, from, to.BucketRef); err != nil {
+			return err
+		}
+		_, err := f.store.CopyObject(ctx, from, to, client.CopyOptions{})
+		return err
+	})
+}
+
+// checkRedundancy refuses a copy that would be less safe than the other files of its bucket.
+func (f *files) checkRedundancy(ctx context.Context, from client.KeyRef, to client.BucketRef) error {
+	if from.BucketRef == to {
+		return nil
+	}
+	o, err := f.store.GetObject(ctx, from, "")
+	if err != nil {
+		return err
+	}
+	b, err := f.store.GetBucket(ctx, to, "")
+	if err == nil && o.WeakerThan(&b) {
+		return fmt.Errorf("a copy of `%s' would not get the redundancy of its new bucket: use -get and -put", from.Key)
+	}
+	return err
+}
+
+// move renames keys, a folder one key after the other.
+func move(ctx context.Context, f *files, _ flags, args []string) error {
+	return f.transfer(ctx, args, false, func(from, to client.KeyRef) error {
+		if from.BucketRef != to.BucketRef {
+			return errOtherBucket
+		}
+		return f.store.RenameObject(ctx, from, to.Key, client.RenameOptions{})
+	})
+}

@@ -1,0 +1,51 @@
+package mc
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+// withRewind adds --rewind, which reads from the history of a bucket, with or without versioning. It applies to all
+// arguments but the last targets.
+func (s *session) withRewind(cmd *cobra.Command, targets int) *cobra.Command {
+	rewind := cmd.Flags().String("rewind", "", "use the bucket as it was at a `time`, such as 10m or 2026.12.22T10:05")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *rewind == "" {
+			return run(cmd, args)
+		}
+		at, err := parseRewind(*rewind, time.Now())
+		if err != nil {
+			return err
+		}
+		for i, path := range args[:len(args)-targets] {
+			parts := append(strings.SplitN(path, "/", 3), "", "")
+			if local, err := s.isLocal(path); local || err != nil || parts[1] == "" {
+				return fmt.Errorf("%s: --rewind needs ALIAS/BUCKET", path)
+			}
+			folder := snapshotpath.Root + at.UTC().Format(time.RFC3339)
+			args[i] = strings.Join([]string{parts[0], parts[1], folder, parts[2]}, "/")
+		}
+		return run(cmd, args)
+	}
+	return cmd
+}
+
+// parseRewind reads an age or a local time, in the forms of MinIO's client.
+func parseRewind(text string, now time.Time) (time.Time, error) {
+	for _, layout := range [...]string{"2006.01.02", "2006.01.02T15:04", "2006.01.02T15:04:05", time.RFC3339} {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			return t, nil
+		}
+	}
+	if age, err := conf.ParseDuration(text); err == nil {
+		return now.Add(-age), nil
+	}
+	return time.Time{}, fmt.Errorf("--rewind %s: use an age such as 1d2h, or a time such as 2026.12.22T10:05", text)
+}

@@ -1,0 +1,276 @@
+// Package server implements "ozone server", which starts a whole store the way people start MinIO:
+// with its arguments, environment variables, ports and first credentials. The store itself is
+// that of "ozone local run" in secure mode.
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+	cmdlocal "github.com/mini-ozone/mini-ozone/internal/cli/local"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/internal/version"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// options are the flags.
+type options struct {
+	standalone.Options
+	certsDir    string
+	quiet, json bool
+}
+
+// NewCommand returns "ozone server".
+func NewCommand(s *cli.Session) *cobra.Command {
+	o := options{Options: standalone.Options{OMPort: omPort}}
+	cmd := &cobra.Command{
+		Use:   "server [DIR]...",
+		Short: "Run a whole store with the arguments and variables of MinIO",
+		Long: `Run a whole store in this process until Ctrl-C, in secure mode, with one administrator. The
+command has the arguments, the environment variables and the ports of MinIO's server:
+
+  ozone server ~/data
+  ozone server /disk{1...4}
+  MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-password ozone server ~/data --console-address :9001
+
+With 2 to 60 folders on different disks, in any order, the store survives the loss of any one
+of them, and with four or more of any two. "ozone admin disk" manages them while it runs.
+
+The administrator may do everything; "ozone s3 getsecret" creates further users. The folder is
+created if necessary. If it is the only one, empty folders in it become buckets. Other variables:
+
+  MINIO_DEFAULT_BUCKETS=a,b:download    buckets to create, with the access of anonymous users
+  MINIO_REGION, MINIO_DOMAIN            region of new buckets; domains for bucket.domain addresses
+  MINIO_STORAGE_CLASS_STANDARD=EC:2     parity shards of erasure coding; also ..._RRS
+  MINIO_KMS_SECRET_KEY=name:BASE64      key for server-side encryption
+  MINIO_IDENTITY_OPENID_CONFIG_URL=URL  with ..._CLIENT_ID and ..._CLIENT_SECRET: single sign-on;
+                                        only Dex has been tested
+  MINIO_NOTIFY_WEBHOOK_ENABLE_ID=on     with ..._ENDPOINT_ID: target of bucket notifications;
+                                        also NATS, KAFKA, AMQP and MQTT`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("om") {
+				return cli.Usagef(noOMAddress, "--om")
+			}
+			return run(cmd.Context(), s, o, args)
+		},
+	}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&o.S3Address, "address", "", "`host:port` of S3 (default :9000)")
+	f.StringVar(&o.ConsoleAddress, "console-address", "", "another `host:port` for browsers")
+	f.StringVarP(&o.certsDir, "certs-dir", "S", "",
+		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
+	f.StringVar(&o.TablesDir, "metadata-dir", "",
+		"`folder` on an SSD for the metadata database, with several disks")
+	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
+	f.BoolVar(&o.json, "json", false, "print log lines as JSON")
+	return cmd
+}
+
+// run starts the store and waits until ctx is done or a server fails.
+func run(ctx context.Context, s *cli.Session, o options, args []string) error {
+	c, err := s.Config()
+	if err != nil {
+		return err
+	}
+	if strings.HasPrefix(c.Source(cli.OMAddressKey), "command line") {
+		return cli.Usagef(noOMAddress, cli.OMAddressKey)
+	}
+	return daemon.Serve(ctx, "ozone", c, o.logger(c, s.Err),
+		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
+			o.Traces = traces
+			cluster, err := start(ctx, s, c, o, args)
+			if err != nil {
+				return nil, err
+			}
+			if len(cluster.Folders()) > 1 {
+				return cluster, nil
+			}
+			return running{cluster, watchFolders(ctx, cluster.Client(), cluster.DataDir())}, nil
+		})
+}
+
+// running is a store whose data directory is watched for new folders.
+type running struct {
+	*standalone.Cluster
+	stopWatching func()
+}
+
+// Close implements daemon.Service.
+func (r running) Close() error {
+	r.stopWatching()
+	return r.Cluster.Close()
+}
+
+// start starts the store, and prints its addresses and warnings.
+func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
+	args []string) (*standalone.Cluster, error) {
+	env, err := newEnvironment(s.Vars)
+	if err != nil {
+		return nil, err
+	}
+	o.complete(env)
+	root, err := env.credentials()
+	if err != nil {
+		return nil, err
+	}
+	certs := certsDir(o.certsDir, s.Home)
+	if err := configure(c, env, root, certs); err != nil {
+		return nil, err
+	}
+	dirs, err := dataDirs(env, args)
+	if err != nil {
+		return nil, err
+	}
+	if err := configureSchemes(c, env, len(dirs)); err != nil {
+		return nil, err
+	}
+	dir := dirs[0]
+	if o.DataDir = dir; len(dirs) > 1 { // only the store uses these folders, because their disks may hang
+		dir, o.DataDirs, o.OM = "", dirs, cmdlocal.OMProcess(s)
+	}
+	buckets, err := newBuckets(env, dir)
+	if err != nil {
+		return nil, err
+	}
+	o.Conf, o.Log, o.Announce = c, o.logger(c, s.Err), s.Running
+	o.Prepare = func(ctx context.Context, store *client.Client) error {
+		if root.source == "" && isRestored(ctx, store) {
+			return errors.New("a restored store does not start with the default credentials, which would open it to " +
+				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
+		}
+		return createAll(ctx, store, dir, buckets)
+	}
+	cluster, err := startStore(ctx, o.Options, s.Err)
+	if err != nil {
+		return nil, err
+	}
+	if !o.quiet {
+		printStarted(s.Err, cluster, root)
+	}
+	printWarnings(s.Err, env, root)
+	if o.certsDir != "" && c.String("mini.s3g.tls.cert.file") == "" {
+		fmt.Fprintf(s.Err, "WARNING: no HTTPS, because %s has no %s\n", o.certsDir, certificateFile)
+	}
+	return cluster, nil
+}
+
+// isRestored reports whether a store is paused after a restore. Its backup did not have the root credentials.
+func isRestored(ctx context.Context, store *client.Client) bool {
+	state, _ := store.BackupState(ctx, &ompb.GetBackupState{}) // a store that cannot answer serves nothing either
+	return state.GetRestore().GetPaused()
+}
+
+// omPort is the usual port of om. If another store on this machine is using it, om uses a free one, which the
+// command line finds.
+const omPort = 9862
+
+const noOMAddress = "ozone server does not use %s: " +
+	"its metadata server listens on this machine only, where other commands find it"
+
+func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
+	cluster, err := standalone.Start(ctx, o)
+	if errors.Is(err, syscall.EADDRINUSE) && o.OMPort != 0 {
+		taken := o.OMPort
+		o.OMPort = 0
+		if cluster, err = standalone.Start(ctx, o); err == nil {
+			fmt.Fprintf(warnings,
+				"WARNING: port %d is in use, probably by another store; \"ozone --om %s\" reaches this one\n",
+				taken, cluster.OMAddress())
+		}
+	}
+	return cluster, cli.StartError(err, "--address and --console-address choose other ports",
+		"start with another folder, or stop that process")
+}
+
+// complete sets the flags that are not given.
+func (o *options) complete(env *environment) {
+	address, console := env.get("MINIO_ADDRESS"), env.get("MINIO_CONSOLE_ADDRESS")
+	if port := env.get("MINIO_API_PORT_NUMBER"); port != "" && address == "" {
+		address = ":" + port
+	}
+	if port := env.get("MINIO_CONSOLE_PORT_NUMBER"); port != "" && console == "" {
+		console = ":" + port
+	}
+	o.S3Address = cmp.Or(o.S3Address, address, ":9000")
+	o.ConsoleAddress = cmp.Or(o.ConsoleAddress, console)
+}
+
+// configure sets what the user has not configured in Ozone's way.
+func configure(c *conf.Config, env *environment, root credentials, certsDir string) error {
+	settings, err := env.settings()
+	if err != nil {
+		return err
+	}
+	settings["mini.s3g.cors.origins"] = cmp.Or(env.get("MINIO_API_CORS_ALLOW_ORIGIN"), "*")
+	settings["ozone.s3g.bucket.recreate.conflict"] = "true"
+	settings["ozone.security.enabled"] = "true"
+	settings["mini.s3g.root.access.key"] = root.accessKey
+	settings["mini.s3g.root.secret.key"] = root.secretKey
+	certs, err := certificates(certsDir)
+	if err != nil {
+		return err
+	}
+	maps.Copy(settings, certs)
+	if certsDir != "" {
+		settings["mini.tls.authorities.dir"] = filepath.Join(certsDir, authorities)
+	}
+	for name, value := range settings {
+		if c.IsSet(name) {
+			continue
+		}
+		if err := c.Set(name, value, "environment"); err != nil {
+			return cli.Usagef("%v", err)
+		}
+	}
+	return nil
+}
+
+func (o options) logger(c *conf.Config, w io.Writer) zerolog.Logger {
+	level := zerolog.WarnLevel
+	if c.IsSet("mini.log.level") {
+		level, _ = zerolog.ParseLevel(c.String("mini.log.level")) // conf has checked it
+	}
+	if o.json {
+		return zerolog.New(w).Level(level).With().Timestamp().Logger()
+	}
+	return daemon.NewLogger(cli.Raw(w), "ozone", level)
+}
+
+// printStarted prints the addresses and the administrator.
+func printStarted(w io.Writer, c *standalone.Cluster, root credentials) {
+	fmt.Fprintf(w, "Mini Ozone %s\nAPI: %s\n", version.Get().Version, cli.ForPeople(c.Endpoint()))
+	if console := c.Console(); console != "" {
+		fmt.Fprintf(w, "WebUI: %s\n", cli.ForPeople(console))
+	}
+	fmt.Fprintf(w, "Data: %s\n", strings.Join(c.Folders(), " "))
+	if root.source != "" {
+		fmt.Fprintf(w, "Administrator: %s (%s)\n", root.accessKey, root.source)
+	}
+}
+
+func printWarnings(w io.Writer, env *environment, root credentials) {
+	if root.source == "" {
+		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
+			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", root.accessKey, root.secretKey)
+	}
+	if names := env.unsupported(); len(names) > 0 {
+		fmt.Fprintf(w, "WARNING: not supported and ignored: %s\n", strings.Join(names, ", "))
+	}
+}

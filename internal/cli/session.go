@@ -1,0 +1,166 @@
+// Package cli provides what the command groups of ozone share: the session with its global
+// flags and its connection to the store, URIs, output, confirmation, completion, and exit
+// codes. Each group is a package below this one; root joins them.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/user"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+)
+
+// Environment holds the streams, variables and connections of a process. Tests replace them.
+type Environment struct {
+	In       io.Reader
+	Out, Err io.Writer // for text; see Raw
+	Vars     []string  // as os.Environ
+	Home     string    // the user's home directory, "" if unknown
+	User     string    // the name under which commands call the store
+	// Running lists the folders where the stores of this machine announce themselves, see discovery.Dirs.
+	Running []string
+	// Connect opens a connection to one of the oms and returns it with the function that
+	// closes it. It fails within seconds if no om answers. key is the admin key, nil for
+	// an open store.
+	Connect func(ctx context.Context, oms []string, key []byte) (Cluster, func() error, error)
+}
+
+// Variable returns an environment variable, or "".
+func (e Environment) Variable(name string) string {
+	for _, v := range e.Vars {
+		if key, value, ok := strings.Cut(v, "="); ok && key == name {
+			return value
+		}
+	}
+	return ""
+}
+
+// SystemEnvironment returns the environment of this process.
+func SystemEnvironment() Environment {
+	home, _ := os.UserHomeDir()
+	return Environment{
+		In: os.Stdin, Out: Text(os.Stdout), Err: Text(os.Stderr),
+		Vars: os.Environ(), Home: home, User: loginName(), Running: discovery.Dirs(home),
+		Connect: ConnectWithin(OMBudget),
+	}
+}
+
+// loginName returns the user name by the rules of Ozone's simple authentication.
+func loginName() string {
+	if name := os.Getenv("HADOOP_USER_NAME"); name != "" {
+		return name
+	}
+	if u, err := user.Current(); err == nil && u.Username != "" {
+		return u.Username
+	}
+	return os.Getenv("USER")
+}
+
+// Session is the environment and the global flags of one command line.
+type Session struct {
+	Environment
+	confPath string
+	defines  []string
+	om       string
+	Verbose  bool // --verbose
+}
+
+// Printf prints to standard output.
+func (s *Session) Printf(format string, args ...any) error {
+	_, err := fmt.Fprintf(s.Out, format, args...)
+	return err
+}
+
+// Done prints that a change was made, or else returns err, its result.
+func (s *Session) Done(err error, format string, args ...any) error {
+	if err != nil {
+		return err
+	}
+	return s.Printf(format, args...)
+}
+
+// AdminKey reads the admin key from the configured file. It returns nil in open mode if no
+// file is configured. A configured file is used in open mode too, because
+// ozone.security.enabled may be set on the servers only.
+func AdminKey(c *conf.Config) ([]byte, error) {
+	if path := c.String("ozone.admin.key.file"); path != "" {
+		return adminkey.Read(path)
+	}
+	return adminkey.Load(c)
+}
+
+// NeedsAdminKey reports whether the store is secure according to the configuration.
+func (s *Session) NeedsAdminKey() (bool, error) {
+	c, err := s.StoreConfig("")
+	if err != nil {
+		return false, err
+	}
+	return c.Bool("ozone.security.enabled") || c.String("ozone.admin.key.file") != "", nil
+}
+
+// WithCluster connects to om, calls f and closes the connection. It uses the address of
+// --om, or else host, which comes from a URI, or else the configured address.
+func (s *Session) WithCluster(ctx context.Context, host string, f func(context.Context, Cluster) error) error {
+	oms, key, err := s.OMs(host)
+	if err != nil {
+		return err
+	}
+	ctx = client.WithCaller(ctx, s.User)
+	c, closeAll, err := s.Connect(ctx, oms, key)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(f(ctx, snapshotPaths{c}), closeAll())
+}
+
+// OnCluster returns a cobra RunE that calls f with a connection to the configured om.
+func (s *Session) OnCluster(f func(ctx context.Context, c Cluster,
+	args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c Cluster) error { return f(ctx, c, args) })
+	}
+}
+
+// OnURI returns a cobra RunE that parses the first argument, "" if there is none, and calls f with a
+// connection to the om that it names, and with the other arguments.
+func (s *Session) OnURI(parse func(string) (URI, error),
+	f func(context.Context, URI, Cluster, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		uri := ""
+		if len(args) > 0 {
+			uri, args = args[0], args[1:]
+		}
+		a, err := parse(uri)
+		if err != nil {
+			return err
+		}
+		return s.WithCluster(cmd.Context(), a.Host, func(ctx context.Context, c Cluster) error {
+			return f(ctx, a, c, args)
+		})
+	}
+}
+
+// AddGlobalFlags defines the flags that every command has and stores their values in s.
+func AddGlobalFlags(root *cobra.Command, s *Session) {
+	f := root.PersistentFlags()
+	f.SortFlags = false
+	f.StringVar(&s.om, "om", "", "address of the metadata server, `host[:port]`, instead of the configured one")
+	f.StringVar(&s.om, "scm", "", "the same as --om, because the metadata server has the duties of Ozone's SCM")
+	_ = f.MarkHidden("scm") // fails only for an unknown flag
+	f.StringVar(&s.confPath, "conf", "", "configuration: `path` of an ozone-site.xml or of its directory")
+	f.StringVar(&s.confPath, "config", "", "Ozone's name of --conf")
+	_ = f.MarkHidden("config") // fails only for an unknown flag
+	f.StringArrayVarP(&s.defines, "set", "D", nil, "set a configuration value, as `key=value`; may be repeated")
+	f.BoolVar(&s.Verbose, "verbose", false, "print more details and the causes of an error")
+	f.BoolP("help", "h", false, "show help")
+}

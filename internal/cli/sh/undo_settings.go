@@ -1,0 +1,141 @@
+package sh
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// whySettingsStay returns the reason why this undo only names the changes of settings, or "".
+func (u *undo) whySettingsStay() string {
+	switch {
+	case u.keepSettings:
+		return "--keep-settings is given"
+	case u.options.Prefix != "":
+		return "this undo is limited to a prefix"
+	}
+	return ""
+}
+
+// undoSettings takes back the changes of the bucket's settings, or previews that, and prints them. It comes before the
+// objects, so that no policy, lifecycle rule or default retention of an attacker applies to these.
+func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
+	if u.options.DeletedID != 0 {
+		return u.compareWithDeleted(ctx)
+	}
+	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
+		return u.nameSettings(ctx)
+	}
+	ref, stays := u.bucket.Ref(), u.whySettingsStay()
+	dryRun := o.preview || stays != ""
+	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
+	if err != nil {
+		return err
+	}
+	if !dryRun && len(plan.Steps) > 0 {
+		o.before.Index, o.after.Index, o.by = plan.BeforeIndex, plan.AfterIndex, client.Caller(ctx)
+		if u.bucket, err = u.store.GetBucket(ctx, ref, ""); err != nil {
+			return err
+		}
+	}
+	for _, step := range plan.Steps {
+		step.Stays = cmp.Or(stays, step.Stays)
+		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
+			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
+			o.countSetting(step))
+		if step.Setting == ompb.SettingRules && !dryRun && step.Stays == "" {
+			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
+				u.bucket.Name)
+		}
+	}
+	if o.settings > 0 && u.options.By != "" {
+		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
+			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
+	}
+	if o.preview && o.settings > 0 && u.options.By == "" {
+		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by or --keep-settings.")
+	}
+	if plan.KnownFromNs != 0 {
+		fmt.Fprintf(u.s.Out, "Changes of settings before %s are no longer known, and stay.\n",
+			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
+	}
+	if u.bucket.ObjectLock != nil && !o.preview {
+		fmt.Fprintln(u.s.Out, locksHint)
+	}
+	return nil
+}
+
+const locksHint = `An undo does not take back changes of locks; "ozone admin locks list" shows who has made some.
+For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and repeat the undo if it has failed.`
+
+// compareWithDeleted names the settings in which the bucket differs from the deleted one whose objects it is to get.
+// An attacker may have created it, so a difference is an error unless the administrator keeps the settings.
+func (u *undo) compareWithDeleted(ctx context.Context) error {
+	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, true)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(u.s.Out, "The present bucket was created %s by %s.\n", dayAndTime(u.bucket.Created, time.Now()),
+		cli.OneLine(cmp.Or(found.CreatedBy, "-")))
+	if len(found.Differing) == 0 {
+		return nil
+	}
+	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
+	if u.keepSettings {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, add "+
+		"--keep-settings; otherwise delete the present bucket first, or use: %s", u.undeleteCommand())
+}
+
+// countSetting adds the result of a step, and returns it in words.
+func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
+	o.namedSettings = true
+	if step.Stays != "" {
+		return "stays: " + step.Stays
+	}
+	if err := ozerr.FromProto(step.Error); err != nil {
+		o.settingFailure = cmp.Or(o.settingFailure, err)
+		return "cannot be taken back: " + cli.OneLine(err.Error())
+	}
+	if o.settings++; o.preview {
+		return "would be taken back"
+	}
+	return "is taken back"
+}
+
+// settingIncidents returns an incident for each user who has changed settings of the bucket, the latest first.
+func (u *undo) settingIncidents(ctx context.Context) (all []incident, err error) {
+	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, true)
+	for _, user := range slices.Backward(list.GetUsers()) {
+		if first := user.First; cmp.Or(u.options.By, first.User) == first.User {
+			all = append(all, incident{ofSettings: true, Accident: client.Accident{
+				Description: first.User + " changed settings: " + strings.Join(user.Settings, ", "),
+				Began:       time.Unix(0, first.DateNs),
+				Undo:        client.UndoOptions{At: client.Moment{Index: first.Index() - 1}, By: first.User},
+			}})
+		}
+	}
+	return all, err
+}
+
+// nameSettings prints who has changed settings of the bucket. An attacker may have done so before deleting it.
+func (u *undo) nameSettings(ctx context.Context) error {
+	all, err := u.settingIncidents(ctx)
+	for _, in := range all {
+		fmt.Fprintf(u.s.Out, "Since %s, %s. \"ozone undo\" can take that back.\n", dayAndTime(in.Began, time.Now()),
+			cli.OneLine(in.Description))
+	}
+	if u.bucket.ObjectLock != nil {
+		fmt.Fprintln(u.s.Out, locksHint)
+	}
+	return err
+}

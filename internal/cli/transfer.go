@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"crypto/md5"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// PutKey stores a body under a key. The ETag of the key is the MD5 of the body.
+func PutKey(ctx context.Context, c Keys, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
+	sum := md5.New()
+	o.Finish = func(int64) (client.Digests, error) {
+		return client.Digests{ETag: hex.EncodeToString(sum.Sum(nil))}, nil
+	}
+	_, err := c.PutObject(ctx, ref, io.TeeReader(body, sum), o)
+	return err
+}
+
+// ReadKey writes n bytes of an object to w, from offset off on. n -1 is everything.
+func ReadKey(ctx context.Context, c Keys, object client.Object, off, n int64, w io.Writer) error {
+	if e := object.Encryption; e != nil { // only gateways hold the encryption keys
+		return ozerr.New(ozerr.NotSupported, "%s is encrypted (%s): read it through S3", object.Key, e.Kind)
+	}
+	r := c.ReadObject(ctx, object, off, n)
+	_, err := r.WriteTo(Raw(w))
+	return errors.Join(err, r.Close())
+}
+
+// StoreFile stores a file under a key, with a progress bar. "-" is standard input.
+func StoreFile(ctx context.Context, s *Session, c Keys, file string, ref client.KeyRef, o client.PutOptions) error {
+	body, size := s.In, int64(-1)
+	if file != "-" {
+		f, n, err := OpenFile(file)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		body, size = f, n
+	}
+	bar := NewProgress(s.Err, size, "put "+ref.Key)
+	defer bar.Close()
+	return PutKey(ctx, c, ref, bar.Reader(body), o)
+}
+
+// OpenFile opens a file to copy. size is -1 if it is unknown, as for a pipe.
+func OpenFile(name string) (f *os.File, size int64, err error) {
+	if f, err = os.Open(name); err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			err = ozerr.New(FileNotFound, "File not found: %s", name)
+		}
+		return nil, 0, err
+	}
+	info, err := f.Stat()
+	if err == nil && info.IsDir() {
+		err = ozerr.New(ozerr.InvalidArgument, "%s is a directory, not a file", name)
+	}
+	if err != nil {
+		f.Close()
+		return nil, 0, err
+	}
+	if !info.Mode().IsRegular() {
+		return f, -1, nil
+	}
+	return f, info.Size(), nil
+}
+
+// FetchKey copies a key to a file, as WriteFile writes it, with a progress bar.
+func FetchKey(ctx context.Context, s *Session, c Keys, ref client.KeyRef, file string, force bool) error {
+	if _, err := os.Lstat(file); err == nil && !force {
+		return exists(file)
+	}
+	object, err := c.GetObject(ctx, ref, "")
+	if err != nil {
+		return err
+	}
+	bar := NewProgress(s.Err, object.Size, "get "+ref.Key)
+	defer bar.Close()
+	return WriteFile(file, force, func(w io.Writer) error {
+		return ReadKey(ctx, c, object, 0, -1, bar.Writer(w))
+	})
+}
+
+func exists(file string) error {
+	return ozerr.New(FileExists, "%s exists. Use -f to overwrite it.", file)
+}
+
+// WriteFile creates the file with everything that fill writes, or not at all. It writes
+// to devices and pipes directly. A file that it replaces keeps its permissions, within the umask.
+func WriteFile(target string, force bool, fill func(io.Writer) error) error {
+	mode := fs.FileMode(0o666)
+	if info, err := os.Stat(target); err == nil {
+		if mode = info.Mode(); !mode.IsRegular() {
+			return writeDirectly(target, fill)
+		}
+	}
+	temp := filepath.Join(filepath.Dir(target), ".ozone-get-"+rand.Text())
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode.Perm())
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temp) // fails after the rename, when there is nothing to remove
+	if err := errors.Join(fill(f), f.Close()); err != nil {
+		return err
+	}
+	if force {
+		return os.Rename(temp, target)
+	}
+	if err := os.Link(temp, target); errors.Is(err, fs.ErrExist) {
+		return exists(target)
+	} else if err != nil { // the file system has no hard links
+		return os.Rename(temp, target)
+	}
+	return nil
+}
+
+func writeDirectly(target string, fill func(io.Writer) error) error {
+	f, err := os.OpenFile(target, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fill(f), f.Close())
+}
+
+// DeleteKeys deletes the given keys and returns the first error.
+func DeleteKeys(ctx context.Context, c Keys, ref client.BucketRef, doomed []client.DeleteKey) error {
+	if len(doomed) == 0 {
+		return nil
+	}
+	results, err := c.DeleteObjects(ctx, ref, doomed, "")
+	if err != nil {
+		return err
+	}
+	for _, r := range results {
+		if r.Err != nil {
+			return r.Err
+		}
+	}
+	return nil
+}

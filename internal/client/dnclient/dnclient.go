@@ -1,0 +1,156 @@
+// Package dnclient calls datanodes over the network.
+package dnclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// Options configure a Pool; the zero value is usable.
+type Options struct {
+	Timeout time.Duration // for calls whose ctx has no deadline; 0 means 10 s
+	RPC     rpc.ClientOptions
+	// FileSocket is Config.FileSocket of the datanodes; "": no files are read directly.
+	FileSocket string
+}
+
+// idleAfter is how long an unused datanode stays in a Pool. It is much longer than
+// any call takes.
+const idleAfter = time.Hour
+
+// Pool keeps connections to the datanodes that were used recently. It implements client.Nodes.
+// It is safe for concurrent use.
+type Pool struct {
+	opts Options
+
+	mu    sync.Mutex
+	nodes map[nodeKey]*Node
+	now   func() time.Time
+}
+
+// nodeKey distinguishes datanodes that have had the same address at different times.
+type nodeKey struct{ id, address string }
+
+// NewPool returns an empty pool.
+func NewPool(o Options) *Pool {
+	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
+	return &Pool{opts: o, nodes: map[nodeKey]*Node{}, now: time.Now}
+}
+
+// Node returns the datanode at n's address.
+func (p *Pool) Node(n *commonpb.Node) client.Blocks {
+	return p.find(nodeKey{n.GetId(), n.GetAddress()})
+}
+
+// At returns the datanode at addr (host:port), without a check of its id.
+func (p *Pool) At(addr string) *Node { return p.find(nodeKey{address: addr}) }
+
+func (p *Pool) find(key nodeKey) *Node {
+	p.mu.Lock()
+	var idle []*Node
+	n := p.nodes[key]
+	if n == nil {
+		idle = p.removeIdle()
+		n = &Node{id: key.id, rpc: rpc.NewClient(key.address, p.opts.RPC), timeout: p.opts.Timeout}
+		if p.opts.FileSocket != "" && key.id != "" {
+			n.files = fdpass.Address(p.opts.FileSocket, key.id)
+		}
+		p.nodes[key] = n
+	}
+	n.used = p.now()
+	p.mu.Unlock()
+	for _, n := range idle {
+		_ = n.rpc.Close() // it has no running calls
+	}
+	return n
+}
+
+// removeIdle removes the nodes that were not used for idleAfter, because they no longer exist,
+// or have another address now. p.mu is held.
+func (p *Pool) removeIdle() (idle []*Node) {
+	for key, n := range p.nodes {
+		if p.now().Sub(n.used) > idleAfter {
+			idle = append(idle, n)
+			delete(p.nodes, key)
+		}
+	}
+	return idle
+}
+
+// Close closes the connections. Running calls fail.
+func (p *Pool) Close() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var errs []error
+	for _, n := range p.nodes {
+		errs = append(errs, n.rpc.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// Node is one datanode.
+type Node struct {
+	id      string // "": any datanode at the address
+	files   string // its socket for files, if it is on this machine; "": not used
+	rpc     *rpc.Client
+	timeout time.Duration
+	used    time.Time // guarded by the pool's mu
+}
+
+var _ client.Blocks = (*Node)(nil)
+
+// Write implements client.Blocks.
+func (n *Node) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
+	ctx, cancel := n.deadline(ctx)
+	defer cancel()
+	// A copy, because the replicas of a block share the request.
+	req = proto.CloneOf(req)
+	req.Node = n.id
+	_, err := n.rpc.CallBulk(ctx, "dn.Write", req, data, &dnpb.WriteResponse{}, nil)
+	return err
+}
+
+// Read implements client.Blocks.
+func (n *Node) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	ctx, cancel := n.deadline(ctx)
+	defer cancel()
+	req = proto.CloneOf(req)
+	req.Node = n.id
+	var resp dnpb.ReadResponse
+	payload, err := n.rpc.CallBulk(ctx, "dn.Read", req, nil, &resp, buf)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &resp, payload, nil
+}
+
+// ListBlocks returns a page of a container's committed blocks, by local id.
+func (n *Node) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	ctx, cancel := n.deadline(ctx)
+	defer cancel()
+	req = proto.CloneOf(req)
+	req.Node = n.id
+	var resp dnpb.ListBlocksResponse
+	if err := n.rpc.Call(ctx, "dn.ListBlocks", req, &resp); err != nil {
+		return nil, err
+	}
+	return &resp, nil
+}
+
+func (n *Node) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, n.timeout)
+}

@@ -1,0 +1,225 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client/stripe"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+)
+
+// Holder is a datanode with a shard of a container.
+type Holder struct {
+	Node   *commonpb.Node
+	Number int
+}
+
+// anyShard is the shardRange.Want for bytes that are the same in all shards.
+const anyShard = -1
+
+// shardRange is a range of a data shard. The same range of any Scheme.Data other shards is enough to compute it.
+type shardRange struct {
+	Scheme  Scheme
+	Holders []Holder // a shard may have none, or several
+	Want    int      // the number of the shard
+	Room    int      // bytes that Read needs
+	// Read returns the verified range of a holder's shard, in buf if possible.
+	Read func(ctx context.Context, h Holder, buf []byte) ([]byte, error)
+	// Failed, if not nil, is called for each error of Read.
+	Failed func(Holder, error)
+}
+
+// shardAnswer is the result of shardRange.Read for the holder with an index.
+type shardAnswer struct {
+	index int
+	chunk *chunk
+	took  time.Duration
+	err   error
+}
+
+// shardRead is one call of readOrDecode.
+type shardRead struct {
+	shardRange
+	c        *Client
+	asked    int          // holders
+	running  map[int]bool // by index of the holder; true: the answer is late, and may be replaced
+	got      []*chunk     // by shard
+	answers  chan shardAnswer
+	progress signal
+	failure  error
+	waited   bool // a late answer was used, so the datanodes that have not answered are not unusually slow
+}
+
+// readOrDecode fills dst with the range, from its own shard if possible. If that fails or takes longer than
+// Config.HedgeAfter, it also reads other shards (see hedgePermit).
+// Each call has its own memory, so a late one cannot change dst.
+// The error is BlockNotFound or ChecksumMismatch only if another attempt with these holders is futile.
+func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) error {
+	r.Holders = c.bestFirst(r)
+	s := &shardRead{
+		shardRange: r, c: c, running: map[int]bool{}, got: make([]*chunk, r.Scheme.Shards()),
+		answers: make(chan shardAnswer, len(r.Holders)), progress: newSignal(),
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the other reads
+	own, err := s.collect(ctx)
+	ranges := make([][]byte, len(s.got))
+	for i, ch := range s.got {
+		if ch != nil {
+			ranges[i] = ch.data
+			defer ch.release()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for i, late := range s.running {
+		if late && !s.waited {
+			c.health.nodeSlow(r.Holders[i].Node.GetId())
+		}
+	}
+	if own != nil {
+		copy(dst, own.data)
+		return nil
+	}
+	return ozerr.Wrap(ozerr.Internal, stripe.Decode(r.Scheme, ranges, r.Want, dst), "decoding")
+}
+
+// bestFirst returns the holders in the order in which to ask them: those of the wanted shard, then the others. Slow
+// ones come last, if the rest are enough.
+func (c *Client) bestFirst(r shardRange) []Holder {
+	slow := func(h Holder) bool { return c.health.isSlow(h.Node.GetId()) }
+	quick := len(slices.DeleteFunc(slices.Clone(r.Holders), slow))
+	rank := func(h Holder) (n int) {
+		if h.Number != r.Want {
+			n++
+		}
+		if slow(h) && (h.Number != r.Want || quick >= r.Scheme.Data) {
+			n += 2
+		}
+		return n
+	}
+	return slices.SortedStableFunc(slices.Values(r.Holders), func(a, b Holder) int { return rank(a) - rank(b) })
+}
+
+func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Want == h.Number }
+
+// collect reads until it has the wanted shard, which it returns, or enough others.
+func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
+	hedge, silence := time.NewTimer(s.c.cfg.HedgeAfter), time.NewTimer(s.c.cfg.ReadTimeout+overtime)
+	defer hedge.Stop()
+	defer silence.Stop()
+	permit := hedgePermit{c: s.c, begun: time.Now()}
+	defer permit.release()
+	for !s.enough(false) {
+		for !s.enough(true) && s.asked < len(s.Holders) {
+			s.askNext(ctx)
+			hedge.Reset(s.c.cfg.HedgeAfter)
+			silence.Reset(s.c.cfg.ReadTimeout + overtime)
+		}
+		if len(s.running) == 0 {
+			return nil, s.tooFew()
+		}
+		select {
+		case a := <-s.answers:
+			if s.take(a) {
+				return a.chunk, nil
+			}
+		case <-hedge.C:
+			for i, late := range s.running {
+				s.running[i] = late || s.asked == len(s.Holders) || permit.allows(s.Holders[i].Node)
+			}
+			hedge.Reset(s.c.cfg.HedgeAfter / hedgeRetries)
+		case <-s.progress:
+			silence.Reset(s.c.cfg.ReadTimeout + overtime)
+		case <-silence.C: // a datanode client that ignores its deadline
+			return nil, ozerr.New(ozerr.Unavailable, "reading: too few shards answered in %v", s.c.cfg.ReadTimeout)
+		case <-ctx.Done():
+			return nil, ozerr.Ended(ctx, "reading")
+		}
+	}
+	return nil, nil
+}
+
+// enough reports whether enough shards have been read to decode the range. If expected is set, pending
+// reads that are not late yet count too.
+func (s *shardRead) enough(expected bool) bool {
+	have := map[int]bool{}
+	for number, ch := range s.got {
+		if ch != nil {
+			have[number] = true
+		}
+	}
+	for i, late := range s.running {
+		if expected && !late {
+			if s.isWanted(s.Holders[i]) {
+				return true
+			}
+			have[s.Holders[i].Number] = true
+		}
+	}
+	return len(have) >= s.Scheme.Data
+}
+
+func (s *shardRead) askNext(ctx context.Context) {
+	index, h := s.asked, s.Holders[s.asked]
+	if s.asked++; s.got[h.Number] != nil {
+		return
+	}
+	s.running[index] = false
+	s.c.start(func() {
+		ch, begun := s.c.chunks.get(s.Room), time.Now()
+		err := Attempt(ctx, s.c.cfg.ReadTimeout, s.progress.send, func(ctx context.Context) (err error) {
+			ch.data, err = s.Read(ctx, h, ch.mem[:s.Room:s.Room])
+			return err
+		})
+		if err != nil {
+			ch.release()
+		}
+		if code := ozerr.CodeOf(err); ctx.Err() == nil && (code == ozerr.Unavailable || code == ozerr.Timeout) {
+			s.c.health.nodeFailed(h.Node.GetId())
+		}
+		if err != nil && ctx.Err() == nil && s.Failed != nil {
+			s.Failed(h, err)
+		}
+		s.answers <- shardAnswer{index, ch, time.Since(begun), err}
+	})
+}
+
+// take records an answer, and reports whether it has the wanted shard.
+func (s *shardRead) take(a shardAnswer) bool {
+	h := s.Holders[a.index]
+	delete(s.running, a.index)
+	if a.err == nil {
+		s.c.health.nodeWorks(h.Node.GetId())
+		s.got[h.Number] = a.chunk
+		s.waited = s.waited || a.took >= s.c.cfg.HedgeAfter
+		return s.isWanted(h)
+	}
+	if s.failure == nil || hope(a.err) > hope(s.failure) {
+		s.failure = worse(nil, response{node: h.Node, err: a.err})
+	}
+	return false
+}
+
+// hope ranks errors by the chance that another attempt succeeds.
+func hope(err error) int {
+	switch {
+	case errors.Is(err, ozerr.BlockTokenRefused):
+		return 3
+	case errors.Is(err, ozerr.Unavailable), errors.Is(err, ozerr.Timeout):
+		return 2
+	case errors.Is(err, ozerr.BlockNotFound), errors.Is(err, ozerr.ChecksumMismatch):
+		return 0
+	}
+	return 1
+}
+
+func (s *shardRead) tooFew() error {
+	err := cmp.Or(s.failure, error(ozerr.New(ozerr.BlockNotFound, "%d datanodes have one", len(s.Holders))))
+	return ozerr.Wrap(ozerr.CodeOf(err), err, "fewer than %d shards can be read", s.Scheme.Data)
+}

@@ -1,0 +1,194 @@
+// Package snapshotpath shows the past of a bucket as folders: .snapshot/NAME/ for a snapshot, and
+// .snapshot/TIME/ for a time in the format of RFC 3339.
+//
+// These are valid keys in S3, and stored objects are never hidden. So a folder that contains objects or versions of
+// its own is an ordinary folder.
+package snapshotpath
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// Root is the folder that contains the folders of the past.
+const Root = ".snapshot/"
+
+// Store is the part of *client.Client that paths need.
+type Store interface {
+	ListObjects(ctx context.Context, ref client.BucketRef, o client.ListOptions) (client.Listing, error)
+	ListVersions(ctx context.Context, ref client.BucketRef, o client.VersionListOptions) (client.VersionListing, error)
+	ListSnapshots(ctx context.Context, ref client.BucketRef) ([]client.Snapshot, error)
+}
+
+// Folder is a folder that shows the past. The zero value stands for the bucket as it is.
+type Folder struct {
+	Prefix string // such as ".snapshot/monday/"
+	At     client.Moment
+}
+
+// Of returns the folder of the past that a key or a prefix is in, or the zero value. Reads in it fail if
+// the bucket does not have that moment.
+func Of(ctx context.Context, s Store, bucket client.BucketRef, key string) (Folder, error) {
+	f := parse(key)
+	if f.Prefix == "" {
+		return f, nil
+	}
+	if own, err := stored(ctx, s, bucket, f.Prefix); own || err != nil {
+		return Folder{}, err
+	}
+	if time.Until(f.At.Time) > clockSkew { // it would be a second name for the present
+		return Folder{}, ozerr.New(ozerr.InvalidRequest, "%s is in the future", f.At)
+	}
+	return f, nil
+}
+
+// clockSkew is how far the clock of a client may be ahead.
+const clockSkew = 5 * time.Second
+
+// parse returns the folder below Root that a key is in, or the zero value.
+func parse(key string) Folder {
+	if rest, below := strings.CutPrefix(key, Root); below {
+		if name, _, inside := strings.Cut(rest, "/"); inside && name != "" {
+			return Folder{Prefix: Root + name + "/", At: client.ParseMoment(name)}
+		}
+	}
+	return Folder{}
+}
+
+// stored reports whether keys with the prefix are stored. A missing bucket has none: the operation that follows
+// reports it.
+func stored(ctx context.Context, s Store, bucket client.BucketRef, prefix string) (bool, error) {
+	page, err := s.ListVersions(ctx, bucket, client.VersionListOptions{Prefix: prefix, Limit: 1})
+	if errors.Is(err, ozerr.BucketNotFound) || errors.Is(err, ozerr.VolumeNotFound) {
+		return true, nil
+	}
+	return len(page.Versions) > 0, err
+}
+
+// Key returns what ref, a key in f, stands for: the real key at the moment of f.
+func (f Folder) Key(ref client.KeyRef) client.KeyRef {
+	if f.Prefix != "" && ref.Key != f.Prefix { // no object has the empty key
+		ref.Key, ref.At = strings.TrimPrefix(ref.Key, f.Prefix), f.At
+	}
+	return ref
+}
+
+// List returns a page of the keys in f. The names in o and in the result begin with the prefix of f.
+func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
+	o client.ListOptions) (client.Listing, error) {
+	if f.Prefix == "" {
+		return s.ListObjects(ctx, bucket, o)
+	}
+	after, inside := strings.CutPrefix(o.After, f.Prefix)
+	if !inside && o.After > f.Prefix {
+		return client.Listing{}, nil
+	}
+	if o.After = after; !inside {
+		o.After = ""
+	}
+	o.Prefix, o.At = strings.TrimPrefix(o.Prefix, f.Prefix), f.At
+	page, err := s.ListObjects(ctx, bucket, o)
+	for i := range page.Objects {
+		page.Objects[i].Key = f.Prefix + page.Objects[i].Key
+	}
+	for i := range page.CommonPrefixes {
+		page.CommonPrefixes[i] = f.Prefix + page.CommonPrefixes[i]
+	}
+	if page.Next != "" {
+		page.Next = f.Prefix + page.Next
+	}
+	return page, err
+}
+
+// IsIndex reports whether a listing asks for the folders in Root. goofys tries to read a folder with a listing of its
+// parent that has no delimiter and begins at the folder. That counts too, so that Index can refuse it.
+func IsIndex(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (bool, error) {
+	rest, below := strings.CutPrefix(o.Prefix, Root)
+	if !below || (o.Delimiter != "/" && parse(o.After).Prefix == "") || strings.Contains(rest, "/") {
+		return false, nil
+	}
+	own, err := stored(ctx, s, bucket, o.Prefix)
+	return !own && err == nil, err
+}
+
+// Index returns a page of the folders in Root: the snapshots, and a time if the prefix is one. Without snapshots it
+// has the present second, because mounts take a folder without entries for a missing one.
+func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (client.Listing, error) {
+	if o.Delimiter != "/" { // with an empty page, the folders would seem to be empty
+		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,
+			`list %s with the delimiter "/", or one of its folders`, Root)
+	}
+	snapshots, err := s.ListSnapshots(ctx, bucket)
+	if err != nil {
+		return client.Listing{}, err
+	}
+	var names []string
+	for _, snapshot := range snapshots {
+		names = append(names, Root+snapshot.Name+"/")
+	}
+	if _, err := time.Parse(time.RFC3339, strings.TrimPrefix(o.Prefix, Root)); err == nil {
+		names = append(names, o.Prefix+"/")
+	} else if len(names) == 0 && o.Prefix == Root && o.After == "" {
+		names = append(names, Root+time.Now().UTC().Format(time.RFC3339)+"/")
+	}
+	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, o.Prefix) || n <= o.After })
+	slices.Sort(names)
+	if o.Limit > 0 && len(names) > o.Limit {
+		return client.Listing{CommonPrefixes: names[:o.Limit], Truncated: true, Next: names[o.Limit-1]}, nil
+	}
+	return client.Listing{CommonPrefixes: names}, nil
+}
+
+// CheckWrite returns ozerr.InvalidRequest if one of the keys is in the folder of a time or of a snapshot.
+func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...string) error {
+	var checked Folder
+	for _, key := range keys {
+		f := parse(key)
+		if f.Prefix == "" || f.Prefix == checked.Prefix {
+			continue
+		}
+		if past, err := f.exists(ctx, s, bucket); past || err != nil {
+			return cmp.Or(err, error(ozerr.New(ozerr.InvalidRequest,
+				"%s shows an earlier state of the bucket, which cannot be changed", f.Prefix)))
+		}
+		checked = f
+	}
+	return nil
+}
+
+// CheckDelete is CheckWrite for deletions.
+func CheckDelete(ctx context.Context, s Store, bucket client.BucketRef, keys []client.DeleteKey) error {
+	var below []string
+	for i := range keys {
+		if strings.HasPrefix(keys[i].Key, Root) {
+			below = append(below, keys[i].Key)
+		}
+	}
+	return CheckWrite(ctx, s, bucket, below...)
+}
+
+// exists reports whether f shows a time or a snapshot.
+func (f Folder) exists(ctx context.Context, s Store, bucket client.BucketRef) (bool, error) {
+	if own, err := stored(ctx, s, bucket, f.Prefix); own || err != nil {
+		return false, err
+	}
+	if f.At.Snapshot == "" || scheduled(f.At.Snapshot) {
+		return true, nil
+	}
+	snapshots, err := s.ListSnapshots(ctx, bucket)
+	return slices.ContainsFunc(snapshots, func(s client.Snapshot) bool { return s.Name == f.At.Snapshot }), err
+}
+
+// scheduled reports whether schedules give snapshots such a name. Writers could otherwise hide future ones.
+func scheduled(name string) bool {
+	_, notHourly := time.Parse("hourly-20060102-15", name)
+	_, notDaily := time.Parse("daily-20060102", name)
+	return notHourly == nil || notDaily == nil
+}

@@ -1,0 +1,81 @@
+package client
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/client/stripe"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// ReplicaCheck is the result of reading one replica of a block.
+type ReplicaCheck struct {
+	Container, Local uint64
+	Node             string // address of the datanode
+	Err              error  // nil if the replica is valid
+}
+
+// VerifyReplicas reads every replica of an object and compares it with the checksums. Bad replicas are
+// reported to om, which replaces them. The object must come from GetObject. In an encoded container, each
+// stored piece is compared with the piece computed from the block.
+func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, error) {
+	var all []ReplicaCheck
+	for _, b := range o.blocks.blocks {
+		id := b.GetId()
+		replicas := o.blocks.locations[id.GetContainer()]
+		for i, n := range replicas.GetNodes() {
+			var err error
+			if replicas.GetEncoding() != nil {
+				err = c.stripesOf(b, replicas).verifyPiece(ctx, Holder{n, i})
+			} else {
+				err = c.verifyReplica(ctx, b, replicas, n)
+			}
+			if ctx.Err() != nil || ozerr.CodeOf(err) == ozerr.BlockTokenRefused {
+				return all, err
+			}
+			all = append(all, ReplicaCheck{id.GetContainer(), id.GetLocal(), n.GetAddress(), err})
+		}
+	}
+	return all, nil
+}
+
+func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas *ompb.Replicas,
+	n *commonpb.Node) error {
+	size, end := uint64(c.chunks.size), b.GetOffset()+b.GetLength()
+	for from := b.GetOffset(); from < end; {
+		to := min(end, from/size*size+size) // aligned, so that no unit is read twice
+		a := c.ask(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, func() {})
+		if a.err != nil {
+			return a.err
+		}
+		a.chunk.release()
+		from = to
+	}
+	return nil
+}
+
+func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
+	sums, err := r.Sums(ctx)
+	want := stripe.Piece{Scheme: r.scheme, Number: h.Number, Length: r.block.GetBlockLength(), Sums: sums,
+		ReadAt: func(dst []byte, off uint64) error { return r.ReadAt(ctx, dst, off) }}
+	length, buf := stripe.PieceLength(r.scheme, want.Length), make([]byte, stripe.Cell)
+	for at := uint64(0); at < length && err == nil; at += stripe.Cell {
+		var cell []byte
+		if cell, err = want.Next(int(min(stripe.Cell, length-at))); err != nil {
+			break
+		}
+		err = Attempt(ctx, r.c.cfg.ReadTimeout, nil, func(ctx context.Context) error {
+			got, err := r.readPiece(ctx, h, length, at, len(cell), buf)
+			if err == nil && !bytes.Equal(got, cell) {
+				err = ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block")
+			}
+			return err
+		})
+		if err != nil {
+			r.failed(h, err)
+		}
+	}
+	return err
+}

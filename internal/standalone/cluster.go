@@ -1,0 +1,213 @@
+// Package standalone runs a whole cluster in one process: an om, datanodes and a gateway. They are
+// the servers of the other programs, connected by Go calls instead of the network. `ozone
+// local run` and ozonetest use this package.
+//
+// The gateway's client calls om and the datanodes directly, and the datanodes call om. om
+// also listens for the command line, and the datanodes listen on free ports, because `ozone
+// sh key put` writes to them. Because the store is open by default, everything listens on the
+// loopback interface unless Options.Host is set.
+//
+// # Data directory
+//
+//	DIR/in_use.lock    one process per directory (flock)
+//	DIR/om/            om's log and database, as ozone.om.db.dirs
+//	DIR/admin.key      the admin key, in secure mode
+//	DIR/sse.key        the cluster key of SSE-S3, unless one is configured
+//	DIR/sse.key.needed says that the store has had such a key
+//	DIR/datanode-1/    a datanode's containers, as hdds.datanode.dir
+//	DIR/datanode-2/    and so on
+//
+// With several data directories, each of them is a disk of package disks and holds a datanode. om is then a process of
+// its own. DESIGN.md describes this.
+//
+// The om and datanode programs use the same layout, so data can be moved between them and this package. A
+// cluster can be started with more datanodes than before. Existing datanodes are always started, because
+// they have data.
+package standalone
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g"
+)
+
+// Cluster is a running cluster.
+type Cluster struct {
+	opts   Options
+	parts  daemon.Closers
+	om     metadata
+	nodes  *nodes
+	disks  *diskStore // nil with one folder
+	client *client.Client
+	s3g    *s3g.Server
+
+	failed  chan error
+	omRuns  atomic.Bool
+	ending  chan struct{}  // closed before om closes
+	watches sync.WaitGroup // goroutines that wait for the failure of a server
+
+	closing sync.Once
+	closed  error
+}
+
+// Start starts the cluster and returns when objects can be written. The error wraps
+// dirlock.ErrInUse if another process uses the data directory. ctx limits only the start.
+func Start(ctx context.Context, o Options) (*Cluster, error) {
+	o, err := o.complete()
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{opts: o, nodes: &nodes{}, failed: make(chan error, 1), ending: make(chan struct{})}
+	if err := c.start(ctx); err != nil {
+		return nil, errors.Join(daemon.ExplainPermission(err), c.Close())
+	}
+	return c, nil
+}
+
+func (c *Cluster) start(ctx context.Context) error {
+	start := c.startInFolder
+	if c.several() {
+		start = c.startOnDisks
+	}
+	if err := start(ctx); err != nil {
+		return err
+	}
+	if c.opts.Prepare != nil {
+		if err := c.opts.Prepare(ctx, c.client); err != nil {
+			return err
+		}
+	}
+	settings, gateway, err := c.gatewayConfig()
+	if err != nil {
+		return err
+	}
+	if err := c.startGateway(settings, gateway); err != nil {
+		return err
+	}
+	c.announce(gateway.AdminKey)
+	return nil
+}
+
+// several reports whether the store has several disks.
+func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 1 }
+
+// openClient makes the gateway's client.
+func (c *Cluster) openClient() {
+	cfg := s3g.ClientFromConf(c.opts.Conf)
+	cfg.LocalOM, cfg.OwnsOM = !c.several(), true
+	if c.several() {
+		cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
+	}
+	c.client = client.New(c.om, c.nodes, cfg)
+}
+
+// background runs f until the cluster closes.
+func (c *Cluster) background(f func(context.Context)) {
+	stop := ticks.Go(context.Background(), f)
+	c.parts = append(c.parts, func() error {
+		stop()
+		return nil
+	})
+}
+
+// announce publishes om's address and the path of the admin key, so that local commands work without these options.
+func (c *Cluster) announce(adminKey []byte) {
+	if len(c.opts.Announce) == 0 {
+		return
+	}
+	store := discovery.Store{OM: c.OMAddress(), AdminKey: c.AdminKeyFile(), Data: c.DataDir(),
+		AdminKeyChecksum: discovery.KeyChecksum(adminKey)}
+	if !c.sseKeyConfigured() {
+		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
+	}
+	for _, dir := range c.Folders() {
+		if key := c.adminKeyIn(dir); key != store.AdminKey {
+			store.Spares = append(store.Spares, key)
+		}
+	}
+	withdraw, err := discovery.Announce(c.opts.Announce, store)
+	if err != nil {
+		c.opts.Log.Warn().Err(err).Msg("ozone commands on this machine need --om and OZONE_ADMIN_KEY_FILE")
+		return
+	}
+	c.parts = append(c.parts, withdraw)
+}
+
+// startTimeout is how long the servers may take to find each other.
+const startTimeout = time.Minute
+
+// settings returns the user's settings. The values in must override them, and the values in may serve as defaults.
+func (c *Cluster) settings(must, may map[string]string) (*conf.Config, error) {
+	s := c.opts.Conf.Clone()
+	if key := c.AdminKeyFile(); key != "" && must["ozone.admin.key.file"] == "" {
+		must["ozone.admin.key.file"] = key
+	}
+	for key, value := range may {
+		if _, set := must[key]; !set && !s.IsSet(key) {
+			must[key] = value
+		}
+	}
+	for key, value := range must {
+		if err := s.Set(key, value, "local"); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (c *Cluster) log(server string) zerolog.Logger {
+	return c.opts.Log.With().Str("server", server).Logger()
+}
+
+func pages(address string) string {
+	if address == "" {
+		return ""
+	}
+	return "http://" + address
+}
+
+// DataDir returns the data directory. With several disks, it returns the folder of a disk that worked at startup.
+func (c *Cluster) DataDir() string { return c.opts.DataDir }
+
+// Folders returns the data directory or, with several disks, the folders of Options.DataDirs, including lost ones.
+func (c *Cluster) Folders() []string {
+	if c.several() {
+		return c.opts.DataDirs
+	}
+	return []string{c.opts.DataDir}
+}
+
+// Datanodes returns the number of datanodes.
+func (c *Cluster) Datanodes() int { return len(c.nodes.all()) }
+
+// Replication returns the replication of new buckets.
+func (c *Cluster) Replication() int { return c.opts.Replication }
+
+// Secure reports whether ozone.security.enabled is set.
+func (c *Cluster) Secure() bool { return c.opts.Conf.Bool("ozone.security.enabled") }
+
+// Client returns the gateway's client, which calls the servers without the network.
+func (c *Cluster) Client() *client.Client { return c.client }
+
+// Close stops the gateway, then the datanodes, which call om, then om, and waits for all their
+// goroutines. Further calls return the same error.
+func (c *Cluster) Close() error {
+	c.closing.Do(func() { c.closed = c.parts.Close() })
+	return c.closed
+}
+
+// DrainTimeout implements daemon.Drainer.
+func (c *Cluster) DrainTimeout() time.Duration { return c.s3g.DrainTimeout() }

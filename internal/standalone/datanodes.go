@@ -1,0 +1,152 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// openDatanode starts datanode number i of a folder, counted from 1. name is for logs and metrics.
+func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, readOnly bool,
+	may map[string]string) (*datanode.Server, error) {
+	must := map[string]string{
+		"hdds.datanode.dir":          filepath.Join(dir, datanodeName(i)),
+		"hdds.datanode.hostname":     c.opts.Host,
+		"hdds.datanode.http-address": "",
+		"ozone.admin.key.file":       c.adminKeyIn(dir),
+	}
+	if c.opts.Ephemeral {
+		must["mini.datanode.om.backup.interval"] = "0s"
+	}
+	// Check the disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
+	may["hdds.datanode.periodic.disk.check.interval.minutes"] = "1440"
+	settings, err := c.settings(must, may)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := datanode.FromConf(settings)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Dirs = []string{must["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
+	cfg.Address, cfg.ReadOnly = net.JoinHostPort(c.opts.Host, "0"), readOnly
+	cfg.Leader, cfg.Nodes, cfg.RunMemory = c.om, c.nodes, cfg.RunMemory/int64(len(c.Folders()))
+	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
+	if err == nil {
+		c.nodes.byID.Store(d.ID(), namedNode{d, name})
+	}
+	return d, err
+}
+
+// closeDatanode stops a datanode. Calls to it fail from then on.
+func (c *Cluster) closeDatanode(d *datanode.Server) error {
+	if n, ok := c.nodes.byID.Load(d.ID()); ok && n.(namedNode).Server == d { // it may run in another folder by now
+		c.nodes.byID.CompareAndDelete(d.ID(), n)
+	}
+	return d.Close()
+}
+
+// datanodeName returns the name of datanode number i, counted from 1.
+func datanodeName(i int) string { return fmt.Sprintf("datanode-%d", i) }
+
+// countDatanodes returns the number of datanodes to start in dir: at least want, and all existing ones.
+func (c *Cluster) countDatanodes(dir string, want int) (int, error) {
+	n := 0
+	for ; n < maxDatanodes; n++ {
+		if _, err := os.Stat(filepath.Join(dir, datanodeName(n+1))); errors.Is(err, os.ErrNotExist) {
+			break
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	if n > want {
+		c.opts.Log.Info().Int("asked", want).Int("existing", n).
+			Msg("starting all existing datanodes, because they have data")
+	}
+	return max(n, want), nil
+}
+
+// waitDatanodes waits until om has heard from all datanodes that run.
+func (c *Cluster) waitDatanodes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		list, err := c.client.ListNodes(ctx)
+		healthy, n := 0, c.Datanodes()
+		for _, node := range list {
+			if _, runs := c.nodes.byID.Load(node.ID); runs && node.Health == "HEALTHY" {
+				healthy++
+			}
+		}
+		if healthy >= n {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(fmt.Errorf("%d of %d datanodes are healthy", healthy, n), err)
+		case err := <-c.failed:
+			return err
+		case <-time.After(2 * time.Millisecond): // om has no notification for this
+		}
+	}
+}
+
+// nodes finds the datanodes of this process by id. It implements client.Nodes.
+type nodes struct {
+	byID   sync.Map                      // namedNode
+	backup atomic.Pointer[client.Blocks] // ompb.BackupNode
+}
+
+type namedNode struct {
+	*datanode.Server
+	name string
+}
+
+func (n *nodes) all() (list []namedNode) {
+	for _, node := range n.byID.Range {
+		list = append(list, node.(namedNode))
+	}
+	return list
+}
+
+func (n *nodes) Node(node *commonpb.Node) client.Blocks {
+	if b, ok := n.byID.Load(node.GetId()); ok {
+		return b.(namedNode).Server
+	}
+	if b := n.backup.Load(); b != nil && node.GetId() == ompb.BackupNode {
+		return *b
+	}
+	return missing(node.GetId())
+}
+
+// missing is a datanode that om knows but that does not run in this process, for example
+// because its directory was removed.
+type missing string
+
+func (id missing) err() error {
+	return ozerr.New(ozerr.Unavailable, "datanode %s does not run in this process", string(id))
+}
+
+func (id missing) Write(context.Context, *dnpb.WriteRequest, []byte) error { return id.err() }
+
+func (id missing) Read(context.Context, *dnpb.ReadRequest, []byte) (*dnpb.ReadResponse, []byte, error) {
+	return nil, nil, id.err()
+}
+
+func (id missing) ListBlocks(context.Context, *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	return nil, id.err()
+}

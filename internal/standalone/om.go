@@ -1,0 +1,75 @@
+package standalone
+
+import (
+	"maps"
+	"net"
+	"path/filepath"
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/om"
+)
+
+// metadata is om, as the other parts of the cluster use it: a server in this process, or with several disks a process
+// of its own.
+type metadata struct {
+	client.Submitter
+	heartbeats datanode.OM
+	address    string // for the command line
+	pages      func() string
+	metrics    prometheus.Gatherer
+}
+
+// omSettings returns the settings of the only om, with its files in dir.
+func (c *Cluster) omSettings(dir string, port int, must, may map[string]string) (*conf.Config, error) {
+	maps.Copy(must, map[string]string{
+		"ozone.om.db.dirs":                 dir,
+		"ozone.om.service.ids":             "", // one om, even if a configuration file has several
+		"ozone.om.internal.service.id":     "",
+		"mini.om.recovery.adopt":           "true",
+		"ozone.om.address":                 net.JoinHostPort(c.opts.Host, strconv.Itoa(port)),
+		"ozone.server.default.replication": strconv.Itoa(c.opts.Replication),
+	})
+	may["ozone.om.http-address"] = net.JoinHostPort(c.opts.Host, "0")
+	return c.settings(must, may)
+}
+
+func (c *Cluster) startOM() error {
+	settings, err := c.omSettings(filepath.Join(c.opts.DataDir, "om"), c.opts.OMPort,
+		map[string]string{}, map[string]string{})
+	if err != nil {
+		return err
+	}
+	cfg, err := om.FromConf(settings)
+	if err != nil {
+		return err
+	}
+	cfg.Fatal, cfg.WallClock = c.omFailed, c.opts.WallClock
+	cfg.Backups = filepath.Join(c.opts.DataDir, datanodeName(1), "om-backup")
+	if cfg.SSEKeyFile, err = c.encryptionKeys(c.opts.DataDir); err != nil {
+		return err
+	}
+	s, err := om.Open(cfg, c.log("om"))
+	if err != nil {
+		return err
+	}
+	c.om = metadata{Submitter: s, heartbeats: s, address: s.RPCAddr(), pages: s.HTTPAddr, metrics: s.Metrics()}
+	c.omRuns.Store(true)
+	c.watch("om", s.Failed())
+	c.parts = append(c.parts, func() error {
+		close(c.ending)
+		c.watches.Wait()
+		return s.Close()
+	})
+	return nil
+}
+
+// OMAddress returns the address of om for the command line, as host:port.
+func (c *Cluster) OMAddress() string { return c.om.address }
+
+// OMPages returns the URL of om's web pages, or "" if they are off.
+func (c *Cluster) OMPages() string { return pages(c.om.pages()) }

@@ -1,0 +1,63 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// replicateOldBuckets gives three replicas to the buckets of a store that had one folder until now, unless one
+// replica was chosen for them.
+func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
+	if !c.disks.set.Grown() {
+		return nil
+	}
+	for after, more := "", true; more; {
+		var volumes []client.Volume
+		var err error
+		if volumes, more, err = c.client.ListVolumes(ctx, "", after, 0); err != nil {
+			return err
+		}
+		for _, v := range volumes {
+			if err := c.replicateVolume(ctx, v.Name); err != nil {
+				return ozerr.Wrap(ozerr.CodeOf(err), err, "give the buckets of volume %s three copies", v.Name)
+			}
+			after = v.Name
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
+	for o, more := (client.ListBucketsOptions{Volume: volume}), true; more; {
+		var buckets []client.Bucket
+		var err error
+		if buckets, more, err = c.client.ListBuckets(ctx, o); err != nil {
+			return err
+		}
+		for _, b := range buckets {
+			if o.After = b.NameIn(volume); b.Replication != client.One || b.Scheme == client.SchemeNone {
+				continue
+			}
+			// om converts existing data with one replica only if their bucket has a scheme of its own.
+			change := client.BucketChange{
+				ReplicationConfig: &client.ReplicationConfig{Scheme: cmp.Or(b.Scheme, c.scheme())},
+			}
+			ref := b.Ref()
+			if _, err := c.client.SetBucket(ctx, ref, change, ""); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scheme returns the default scheme of erasure coding of a store on several disks.
+func (c *Cluster) scheme() string {
+	if key := "mini.om.encoding.default"; c.opts.Conf.IsSet(key) {
+		return c.opts.Conf.String(key)
+	}
+	return client.SchemeAuto
+}

@@ -1,0 +1,36 @@
+package standalone
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+func TestErasedVersionReturnsBelowAWriteDuringTheUndo(t *testing.T) {
+	c := start(t, Options{DataDir: testenv.FastTempDir(t)})
+	ctx, store, bucket, url := t.Context(), c.Client(), openBucket(t, c), c.Endpoint()+"/bucket"
+	do(t, "PUT", url+"/k", []byte("original"))
+	do(t, "PUT", url+"?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+	if _, err := store.CreateSnapshot(ctx, bucket, "before", client.Moment{}); err != nil {
+		t.Fatal(err)
+	}
+	do(t, "DELETE", url+"/k?versionId=null", nil)
+	plan, err := store.PlanUndo(ctx, bucket, client.UndoOptions{At: client.Moment{Snapshot: "before"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	do(t, "PUT", url+"/k", []byte("new"))
+	done, err := store.Restore(ctx, bucket, plan.Steps, "")
+	if err != nil || len(done.Errs) != 1 || !errors.Is(done.Errs[0], ozerr.PreconditionFailed) {
+		t.Fatal(done, err)
+	}
+	for id, content := range map[string]string{"": "new", "null": "original"} {
+		o, err := store.GetObject(ctx, client.KeyRef{BucketRef: bucket, Key: "k", VersionID: id}, "")
+		if err != nil || int(o.Size) != len(content) {
+			t.Errorf("version %q has %d bytes, want %q: %v", id, o.Size, content, err)
+		}
+	}
+}
