@@ -168,11 +168,9 @@ func TestFirstContactOnFullDisks(t *testing.T) {
 		_, err := os.Stat(filepath.Join(dir, "cluster.id"))
 		return err == nil
 	}
-	for late := time.Now().Add(time.Minute); !slices.ContainsFunc(cfg.Dirs, recorded); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(late) {
-			t.Fatal("it has given up")
-		}
-	}
+	testenv.Eventually(t, "a disk has the record", func() bool {
+		return slices.ContainsFunc(cfg.Dirs, recorded)
+	})
 }
 
 // The datanode stops when more disks fail than it tolerates.

@@ -20,6 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -236,19 +237,11 @@ func (r *rig) order(i int, o *dnpb.Order) *dnpb.OrderFailure {
 // until waits for ok, which is called with the leader's lock held.
 func (r *rig) until(what string, ok func() bool) {
 	r.t.Helper()
-	late := time.Now().Add(60 * time.Second)
-	for {
+	testenv.Eventually(r.t, what, func() bool {
 		r.om.mu.Lock()
-		yes := ok()
-		r.om.mu.Unlock()
-		if yes {
-			return
-		}
-		if time.Now().After(late) {
-			r.t.Fatalf("waiting in vain for %s", what)
-		}
-		time.Sleep(5 * time.Millisecond) // the length does not matter
-	}
+		defer r.om.mu.Unlock()
+		return ok()
+	})
 }
 
 func (r *rig) reconcile(i int, change func(*dnpb.ReconcileContainer), sources ...int) *dnpb.OrderFailure {

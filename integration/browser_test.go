@@ -170,7 +170,7 @@ func (b *tab) waits(condition, text string) {
 // follows waits until a JavaScript condition is true, while the browser goes from page to page.
 func (b *tab) follows(condition string) {
 	b.t.Helper()
-	await(b.t, condition, func() bool {
+	testenv.Eventually(b.t, condition, func() bool {
 		ok, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool](`document.readyState === 'complete' && !!(`+condition+`)`))
 		return err == nil && ok // evaluation fails while the browser leaves a page
 	})

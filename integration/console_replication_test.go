@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -34,7 +35,10 @@ func consoleReplication(t *testing.T, ctx context.Context) {
 	b.click("Replicate")
 	b.sees("gets the current objects")
 	other := &plainS3{endpoint: to.Endpoint(), http: newHTTP(t)}
-	await(t, "the copy", func() bool { status, _, _ := other.get("/photos/cat"); return status == http.StatusOK })
+	testenv.Eventually(t, "the copy", func() bool {
+		status, _, _ := other.get("/photos/cat")
+		return status == http.StatusOK
+	})
 	b.click("Overview")
 	b.sees("photos to " + to.Endpoint())
 	b.shot("replication-overview")

@@ -23,6 +23,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
@@ -57,7 +58,7 @@ func consoleIdentityProvider(t *testing.T, ctx context.Context) {
 		return nil
 	}))
 	s3 := &plainS3{endpoint: c.Endpoint(), http: newHTTP(t)}
-	await(t, "the gateway to read the change", func() bool {
+	testenv.Eventually(t, "the gateway to read the change", func() bool {
 		_, doc, _ := s3.get("/?ozone-signin")
 		return strings.Contains(string(doc), "Company")
 	})

@@ -115,24 +115,13 @@ func waitVoters(t *testing.T, c *Cluster, n float64) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond) // other processes can only be polled
-	defer tick.Stop()
-	for {
-		known := 0
+	testenv.EventuallyWithin(t, readyTimeout, fmt.Sprintf("all oms know of %v voters", n), func() (any, bool) {
 		for _, om := range c.OMs {
-			m, err := om.Metrics(ctx, "ozone_om_peers")
-			if err == nil && m["ozone_om_peers"] == n {
-				known++
+			if m, err := om.Metrics(ctx, "ozone_om_peers"); err != nil || m["ozone_om_peers"] != n {
+				return []any{om.Name, m, err}, false
 			}
 		}
-		if known == len(c.OMs) {
-			break
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%d of %d oms know of %v voters", known, len(c.OMs), n)
-		}
-	}
+		return nil, true
+	})
 	quiet(t, c)
 }

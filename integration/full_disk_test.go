@@ -41,16 +41,10 @@ func TestFullDisk(t *testing.T) {
 	}
 	filler := filepath.Join(disk, "filler")
 	fill := func(leave int64) { fillDisk(t, filler, leave) }
-	until := func(what string, cond func() bool) {
-		t.Helper()
-		for late := time.Now().Add(time.Minute); !cond(); time.Sleep(100 * time.Millisecond) {
-			if time.Now().After(late) {
-				t.Fatal("not in time: " + what)
-			}
-		}
-	}
 	fill(8 << 20) // the reserve is a twentieth of 256 MiB
-	until("writes are refused", func() bool { return put("/full/refused") == http.StatusInsufficientStorage })
+	testenv.Eventually(t, "writes are refused", func() bool {
+		return put("/full/refused") == http.StatusInsufficientStorage
+	})
 	_, body, _, err := s3.do(http.MethodPut, "/full/refused", []byte("x"))
 	check(t, err)
 	if !strings.Contains(string(body), "<Code>InsufficientStorage</Code>") {
@@ -68,7 +62,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	delete(acked, "/full/before-0")
 	check(t, os.Remove(filler))
-	until("writes are taken again", func() bool { return put("/full/after") == http.StatusOK })
+	testenv.Eventually(t, "writes are taken again", func() bool { return put("/full/after") == http.StatusOK })
 
 	fill(0)
 	hasty := &plainS3{endpoint: c.Endpoint, http: &http.Client{Timeout: 3 * time.Second}} // om may have ended
@@ -77,7 +71,7 @@ func TestFullDisk(t *testing.T) {
 	check(t, os.Remove(filler))
 	check(t, c.OM.Start())
 	check(t, c.WaitReady(t.Context()))
-	until("writes are taken after the start", func() bool {
+	testenv.Eventually(t, "writes are taken after the start", func() bool {
 		status, _, _, err := s3.do(http.MethodPut, "/full/last", []byte("/full/last"))
 		return err == nil && status == http.StatusOK
 	})
@@ -143,11 +137,8 @@ func TestFullDatanode(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	check(t, os.Remove(filler))
-	freed := time.Now()
-	for put(2<<20) != http.StatusOK {
-		if time.Since(freed) > 15*time.Second {
-			t.Fatal("PUTs are still refused 15 s after there is room")
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	testenv.EventuallyWithin(t, 15*time.Second, "PUTs are accepted again", func() (any, bool) {
+		status := put(2 << 20)
+		return status, status == http.StatusOK
+	})
 }

@@ -2,11 +2,10 @@ package integration
 
 import (
 	"bytes"
-	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
@@ -85,18 +84,12 @@ func withoutService(args []string, address string) []string {
 // waitLog waits until the log of a process contains text. The process must keep running.
 func waitLog(t *testing.T, p *Process, text string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond) // another process can only be polled
-	defer tick.Stop()
-	for !strings.Contains(p.Tail(1<<20), text) {
-		if how, ended := p.Ended(); ended {
+	testenv.EventuallyWithin(t, readyTimeout, fmt.Sprintf("the log of %s has %q", p.Name, text), func() (any, bool) {
+		how, ended := p.Ended()
+		found := strings.Contains(p.Tail(1<<20), text)
+		if ended && !found {
 			t.Fatalf("%s ended (%v), its log has no %q", p.Name, how, text)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("the log of %s has no %q", p.Name, text)
-		}
-	}
+		return nil, found
+	})
 }

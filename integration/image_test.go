@@ -58,21 +58,9 @@ func published(t *testing.T, id string) string {
 	return strings.Split(docker(t, "port", id, "9000"), "\n")[0]
 }
 
-// await waits until done, for at most a minute.
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(time.Minute); !done(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout: %s", what)
-		}
-	}
-}
-
 func awaitHealthy(t *testing.T, id string) {
 	t.Helper()
-	await(t, "a healthy container", func() bool {
+	testenv.Eventually(t, "a healthy container", func() bool {
 		return docker(t, "inspect", "-f", "{{.State.Health.Status}}", id) == "healthy"
 	})
 }
@@ -88,7 +76,7 @@ func TestImage(t *testing.T) {
 		start := time.Now()
 		id := runImage(t, image)
 		url := "http://" + published(t, id) + "/minio/health/live"
-		await(t, "the first 200", func() bool { return status(url) == http.StatusOK })
+		testenv.Eventually(t, "the first 200", func() bool { return status(url) == http.StatusOK })
 		t.Logf("%v from docker run to the first 200", time.Since(start).Round(time.Millisecond))
 		docker(t, "exec", id, "curl", "-f", "http://localhost:9000/minio/health/live")
 		docker(t, "exec", id, "mc", "ready", "local")

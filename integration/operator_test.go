@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // operator runs the command ozone on one store.
@@ -76,15 +78,14 @@ func (o operator) read(command string, into any) bool {
 func (o operator) await(what string, done func() bool) {
 	o.t.Helper()
 	began := time.Now()
-	for !done() {
-		if time.Since(began) > healedWithin {
-			status, err := o.try("admin status")
-			report, _ := o.try("admin container report")
-			list, _ := o.try("admin container list --all")
-			o.t.Fatalf("waited in vain for %s (%v)\n%s\n%s\n%s", what, err, status, report, list)
+	defer func() {
+		if o.t.Failed() {
+			for _, command := range []string{"admin status", "admin container report", "admin container list --all"} {
+				o.t.Log(o.try(command))
+			}
 		}
-		time.Sleep(300 * time.Millisecond) // other processes can only be polled
-	}
+	}()
+	testenv.EventuallyWithin(o.t, healedWithin, what, func() (any, bool) { return nil, done() })
 	o.t.Logf("%s after %v", what, time.Since(began).Round(time.Millisecond))
 }
 

@@ -51,7 +51,9 @@ func TestProxies(t *testing.T) {
 				t.Fatal(err)
 			}
 			background(t, dir, proxy.name, proxy.args(config, dir)...)
-			await(t, "an answer of "+proxy.name, func() bool { return status("http://"+address+"/minio/health/live") == http.StatusOK })
+			testenv.Eventually(t, "an answer of "+proxy.name, func() bool {
+				return status("http://"+address+"/minio/health/live") == http.StatusOK
+			})
 			useThrough(t, address, secret)
 		})
 	}

@@ -76,18 +76,16 @@ func TestRedundancy(t *testing.T) {
 // containers must also be healthy.
 func awaitHealed(t *testing.T, admin func(...string) string, what string, gone func() (node string, ok bool)) {
 	t.Helper()
-	deadline := time.Now().Add(healedWithin)
-	for {
+	defer func() {
+		if t.Failed() {
+			t.Log(admin("container", "report"), admin("datanode", "list"))
+		}
+	}()
+	testenv.EventuallyWithin(t, healedWithin, what+", and the containers are healed", func() (any, bool) {
 		node, ok := gone()
 		out := admin("container", "list", "--all")
-		if ok && healed(t, out, node) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s, and not healed:\n%s\n%s\n%s", what, out, admin("container", "report"), admin("datanode", "list"))
-		}
-		time.Sleep(500 * time.Millisecond)
-	}
+		return out, ok && healed(t, out, node)
+	})
 }
 
 func healed(t *testing.T, list, without string) bool {

@@ -137,14 +137,7 @@ func (l *rollingLoad) figures() (requests int, longest time.Duration, rerouted i
 func (l *rollingLoad) progress(n int) {
 	l.t.Helper()
 	want := l.count() + n
-	deadline := time.After(requestTimeout)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for l.count() < want {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			l.t.Fatal("no request is answered any more")
-		}
-	}
+	testenv.EventuallyWithin(l.t, requestTimeout, "more requests are answered", func() (any, bool) {
+		return nil, l.count() >= want
+	})
 }

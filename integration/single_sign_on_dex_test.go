@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // dexConfig takes the address of Dex, the client secret and the URL of the store. Its connector asks for no password.
@@ -81,9 +83,15 @@ func startWithDex(t *testing.T, program string) (s signOnStore, issuer string) {
 	check(t, os.WriteFile(config, fmt.Appendf(nil, dexConfig, dex, signOnSecret, s.endpoint), 0o600))
 	start("dex", "serve", config)
 	web := &plainS3{endpoint: issuer, http: newHTTP(t)}
-	await(t, "Dex to start", func() bool { status, _, _ := web.get(discoveryPath); return status == http.StatusOK })
+	testenv.Eventually(t, "Dex to start", func() bool {
+		status, _, _ := web.get(discoveryPath)
+		return status == http.StatusOK
+	})
 	start(program, "server", t.TempDir(), "--address", store)
-	await(t, "the store to start", func() bool { _, ok := s.mc(signOnRoot, "admin policy list s"); return ok })
+	testenv.Eventually(t, "the store to start", func() bool {
+		_, ok := s.mc(signOnRoot, "admin policy list s")
+		return ok
+	})
 	return s, issuer
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -180,7 +181,7 @@ func TestSingleSignOnHidesThePastOfAnAddress(t *testing.T) {
 		s.expect(signOnRoot, "cp FILE s/homes/"+folder+"/diary", true)
 		later := time.Now().Add(time.Second).Truncate(time.Second)
 		past := "cat s/homes/.snapshot/" + later.UTC().Format(time.RFC3339) + "/" + folder + "/diary"
-		await(t, "the past to exist", func() bool { _, ok := s.mc(signOnRoot, past); return ok })
+		testenv.Eventually(t, "the past to exist", func() bool { _, ok := s.mc(signOnRoot, past); return ok })
 		s.expect(keys, "cat s/homes/"+folder+"/diary", true)
 		s.expect(keys, past, hasPast)
 	}
@@ -312,7 +313,9 @@ func TestSingleSignOnBeginsNoOtherSession(t *testing.T) {
 		Trust: `{"Statement": {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}}`}
 	check(t, directory.Update(t.Context(), func(tx *iam.Tx) error { tx.PutIdentity(role); return nil }))
 	token := company.Token("k1", map[string]any{"groups": "readwrite"})
-	await(t, "the gateway to refuse the role", func() bool { return s.signOn(token, "&RoleArn="+role.ARN()).Code == "AccessDenied" })
+	testenv.Eventually(t, "the gateway to refuse the role", func() bool {
+		return s.signOn(token, "&RoleArn="+role.ARN()).Code == "AccessDenied"
+	})
 	session := s.signOn(token, "")
 	for _, arn := range []string{"", role.ARN()} {
 		next, err := credentials.NewSTSAssumeRole(s.endpoint, credentials.STSAssumeRoleOptions{

@@ -138,7 +138,7 @@ func TestHistory(t *testing.T) {
 		if status, answer, _, err := s3.do("PUT", "/logs?lifecycle", rule, "x-amz-checksum-crc32", conformance.CRC32(string(rule))); status != 200 {
 			t.Fatalf("%d %s %v", status, answer, err)
 		}
-		await(t, "the rule to delete the object", func() bool { return gone("/logs/app.log") })
+		testenv.Eventually(t, "the rule to delete the object", func() bool { return gone("/logs/app.log") })
 		m.says("sh bucket undo /s3v/logs --dry-run --at "+before, "app.log", "has lifecycle rules")
 		_, err := s3.remove("/logs?lifecycle")
 		check(t, err)
@@ -156,7 +156,7 @@ func TestHistory(t *testing.T) {
 	m.says("sh bucket fork /s3v/photos /s3v/trial --at monday")
 	mustGet(t, s3, "/trial/a", []byte("first"))
 	mustPut(t, s3, "/trial/a", []byte("experiment"))
-	await(t, "the scheduled snapshots", func() bool {
+	testenv.Eventually(t, "the scheduled snapshots", func() bool {
 		out := m.says("sh snapshot list /s3v/logs")
 		return strings.Contains(out, "hourly-") && strings.Contains(out, "daily-")
 	})
@@ -173,7 +173,9 @@ func TestHistory(t *testing.T) {
 	mustGet(t, s3, "/trial/a", []byte("experiment"))
 	m.says("sh snapshot diff /s3v/photos monday", "M\t./a\n-\t./b\n")
 
-	await(t, "the fork to be complete", func() bool { return !strings.Contains(m.says("sh bucket info /s3v/trial"), "copying") })
+	testenv.Eventually(t, "the fork to be complete", func() bool {
+		return !strings.Contains(m.says("sh bucket info /s3v/trial"), "copying")
+	})
 	m.says("sh bucket purge-history /s3v/photos --prefix b --snapshots -y", "Erased 1 soft-deleted object")
 	if !gone("/photos/.snapshot/monday/b") {
 		t.Error("a purged object can be read")

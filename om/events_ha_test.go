@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/events"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -21,24 +22,20 @@ import (
 func submitAny(t *testing.T, servers []*Server, req *ompb.Request) *Server {
 	t.Helper()
 	ctx := testContext(t)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		for _, s := range servers {
-			_, err := s.Submit(ctx, req)
+	var leader *Server
+	testenv.Eventually(t, "an om leads", func() bool {
+		for _, leader = range servers {
+			_, err := leader.Submit(ctx, req)
 			if err == nil {
-				return s
+				return true
 			}
 			if c := ozerr.CodeOf(err); c != ozerr.NotLeader && c != ozerr.Unavailable {
-				t.Fatalf("%s answers %v", s.cfg.ID, err)
+				t.Fatalf("%s answers %v", leader.cfg.ID, err)
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatal("there is no leader")
-		}
-	}
+		return false
+	})
+	return leader
 }
 
 // The next leader delivers all events that the last one could not deliver. Repetitions aside, they

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -169,18 +170,10 @@ func TestFullDiskMovesLeadership(t *testing.T) {
 			return nil
 		}
 		var first *Server
-		wait := func(what string, cond func() bool) {
-			t.Helper()
-			for late := time.Now().Add(patience); !cond(); time.Sleep(10 * time.Millisecond) {
-				if time.Now().After(late) {
-					t.Fatal("not in time: " + what)
-				}
-			}
-		}
-		wait("a leader", func() bool { first = leading(); return first != nil })
+		testenv.Eventually(t, "a leader", func() bool { first = leading(); return first != nil })
 		disks[first.cfg.ID].free.Store(1)
 		answered := false
-		wait("another leader takes it", func() bool {
+		testenv.Eventually(t, "another leader takes it", func() bool {
 			s := leading()
 			if s == nil {
 				return false

@@ -117,23 +117,14 @@ func (g *group) heartbeat() {
 // until sends heartbeats until f returns true.
 func (g *group) until(what string, f func() bool) {
 	g.t.Helper()
-	ctx := testContext(g.t)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	testenv.EventuallyWithin(g.t, patience, what, func() (any, bool) {
 		g.heartbeat()
-		if f() {
-			return
+		readiness := map[string]error{}
+		for id, s := range g.servers {
+			readiness[id] = s.Ready()
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			for id, s := range g.servers {
-				g.t.Logf("%s: %v", id, s.Ready())
-			}
-			g.t.Fatalf("waiting in vain for: %s", what)
-		}
-	}
+		return readiness, f()
+	})
 }
 
 // lead makes an om the leader.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -200,20 +201,12 @@ func startNodes(t testing.TB, s *Server, count int) []*fakeNode {
 // until sends heartbeats of all nodes and calls f, until f returns true.
 func until(t testing.TB, nodes []*fakeNode, what string, f func() bool) {
 	t.Helper()
-	ctx := testContext(t)
-	for began := time.Now(); ; {
+	testenv.Eventually(t, what, func() bool {
 		for _, n := range nodes {
 			n.heartbeat()
 		}
-		if f() {
-			return
-		}
-		select {
-		case <-time.After(2*time.Millisecond + time.Since(began)/20):
-		case <-ctx.Done():
-			t.Fatalf("waiting in vain for: %s", what)
-		}
-	}
+		return f()
+	})
 }
 
 func containerInfo(t testing.TB, s *Server, id uint64) *ompb.ContainerInfo {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -50,23 +51,17 @@ func TestRaftWantsTheAdminKey(t *testing.T) {
 			}
 		}
 		ctx := testContext(t)
-		tick := time.NewTicker(20 * time.Millisecond)
-		defer tick.Stop()
-		for {
+		testenv.Eventually(t, "an om leads", func() bool {
 			for _, s := range servers {
 				_, err := s.Submit(ctx, secretRequest("alice", ompb.GetSecret_SET, "long-enough"))
 				if err == nil {
-					return
+					return true
 				}
 				if c := ozerr.CodeOf(err); c != ozerr.NotLeader && c != ozerr.Unavailable && c != ozerr.Timeout {
 					t.Fatalf("%s answers %v", s.cfg.ID, err)
 				}
 			}
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				t.Fatal("no leader")
-			}
-		}
+			return false
+		})
 	})
 }

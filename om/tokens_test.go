@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/blocktoken"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -115,29 +116,18 @@ func TestTokenKeysRotate(t *testing.T) {
 	known := func(l *ompb.BlockLease) bool {
 		return !errors.Is(keys.Verify(l.Token, blocktoken.Use{Block: l.Id, Write: true}, clk.now()), blocktoken.ErrUnknownKey)
 	}
-	eventually := func(what string, f func() bool) {
-		t.Helper()
-		ctx := testContext(t)
-		for tick := time.NewTicker(5 * time.Millisecond); !f(); {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				t.Fatal(what)
-			}
-		}
-	}
 	clk.advance(24 * time.Hour)
-	eventually("no second key", func() bool { return len(n.heartbeat().TokenKeys) == 2 })
-	eventually("the second key is not settled yet, but used", func() bool { return known(leaseBlocks(t, s, 1, "ONE")[0]) })
+	testenv.Eventually(t, "a second key", func() bool { return len(n.heartbeat().TokenKeys) == 2 })
+	testenv.Eventually(t, "the first key is still used", func() bool { return known(leaseBlocks(t, s, 1, "ONE")[0]) })
 	clk.advance(2 * time.Minute)
 	n.heartbeat()
-	eventually("the second key is not used", func() bool { return !known(leaseBlocks(t, s, 1, "ONE")[0]) })
+	testenv.Eventually(t, "the second key is used", func() bool { return !known(leaseBlocks(t, s, 1, "ONE")[0]) })
 	keys.Add(n.heartbeat().TokenKeys, clk.now())
 	if !known(leaseBlocks(t, s, 1, "ONE")[0]) {
 		t.Error("the current key is not distributed")
 	}
 	clk.advance(8 * 24 * time.Hour)
-	eventually("the first key is still distributed", func() bool {
+	testenv.Eventually(t, "the first key is no longer distributed", func() bool {
 		keys := n.heartbeat().TokenKeys
 		return keys[0].Id != first[0].Id && len(keys) == 2 // the second, and a third
 	})
@@ -166,18 +156,11 @@ func TestEveryOMDistributesTheTokenKeys(t *testing.T) {
 		for i, s := range servers {
 			var keys blocktoken.Keys
 			ctx := testContext(t)
-			for tick := time.NewTicker(10 * time.Millisecond); ; {
+			testenv.EventuallyWithin(t, patience, fmt.Sprintf("om%d has the key of the token", i+1), func() (any, bool) {
 				response, err := s.Heartbeat(ctx, nodes[0])
 				keys.Add(response.GetTokenKeys(), s.now().Date)
-				if keys.Verify(list[0].Token, blocktoken.Use{Block: list[0].Id, Write: true}, s.now().Date) == nil {
-					break
-				}
-				select {
-				case <-tick.C:
-				case <-ctx.Done():
-					t.Fatalf("om%d: %v", i+1, err)
-				}
-			}
+				return err, keys.Verify(list[0].Token, blocktoken.Use{Block: list[0].Id, Write: true}, s.now().Date) == nil
+			})
 		}
 	})
 }

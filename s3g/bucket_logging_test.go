@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -50,18 +51,14 @@ func TestBucketLogging(t *testing.T) {
 	must("PUT", "/source/a%20b", "hello", "User-Agent", "test \"agent\"")
 	must("GET", "/source/a%20b?X-Amz-Security-Token=secret", "")
 
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
 	log := ""
-	for began := time.Now(); strings.Count(log, "\n") < 3; <-tick.C {
-		if time.Since(began) > time.Minute {
-			t.Fatalf("the log is not complete: %s", log)
-		}
+	testenv.EventuallyWithin(t, time.Minute, "the log is complete", func() (any, bool) {
 		log = ""
 		for _, key := range keys(t, url+"/logs") {
 			log += must("GET", "/logs/"+key, "")
 		}
-	}
+		return log, strings.Count(log, "\n") >= 3
+	})
 	line := regexp.MustCompile(`(?m)^` + identity.CanonicalID("anonymous") + ` source \[[^]]+ \+0000\] 127\.0\.0\.1 - [0-9A-F]{16} (REST\.(?:PUT|GET)\.OBJECT) a%20b ` +
 		`"(?:PUT|GET) /source/a%20b(?:\?X-Amz-Security-Token=-)? HTTP/1\.1" 200 - (?:-|5) 5 .* "-" "[^"]*" - [0-9A-F]{16} - - - 127\.0\.0\.1:\d+ - - - -$`)
 	found := line.FindAllStringSubmatch(log, -1)

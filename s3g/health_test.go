@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -64,11 +65,7 @@ func TestHealthOnS3Port(t *testing.T) {
 	}
 	until := func(path string, code int) {
 		t.Helper()
-		for status(s.ConsoleAddr(), path) != code {
-			if t.Context().Err() != nil {
-				t.Fatal("the test ends")
-			}
-		}
+		testenv.Eventually(t, path+" changes", func() bool { return status(s.ConsoleAddr(), path) == code })
 	}
 	want("before om has responded", append(live, ready...), http.StatusServiceUnavailable)
 	store.down.Store(false)

@@ -1,8 +1,8 @@
 package s3g_test
 
 import (
-	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +14,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
@@ -86,14 +85,13 @@ func awaitStopAnswer(t *testing.T, store *ozonetest.Cluster, url, reason string)
 	t.Helper()
 	host, _ := os.Hostname()
 	name := host + strings.TrimSuffix(strings.TrimPrefix(url, "http://127.0.0.1"), "/encrypted")
-	for began := time.Now(); ; {
+	testenv.EventuallyWithin(t, 2*time.Minute, "the answer has the reason: "+reason, func() (any, bool) {
 		answer, err := store.Client().OKToStop(t.Context(), name)
-		if answer.OK == (reason == "") && strings.Contains(strings.Join(answer.Reasons, " "), reason) {
-			return
-		} else if answer.OK || time.Since(began) > 2*time.Minute {
-			t.Fatalf("the answer is %+v, %v; want the reason %q", answer, err, reason)
+		if answer.OK && reason != "" {
+			t.Fatalf("the answer is %+v; want the reason %q", answer, reason)
 		}
-	}
+		return []any{answer, err}, answer.OK == (reason == "") && strings.Contains(strings.Join(answer.Reasons, " "), reason)
+	})
 }
 
 func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
@@ -202,14 +200,9 @@ func TestStatusReportsALostKeyFile(t *testing.T) {
 // awaitProblem waits until the status has a kind of problem, or no longer has it.
 func awaitProblem(t *testing.T, store *ozonetest.Cluster, kind string, want bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
 	ofKind := func(p client.Problem) bool { return p.Kind == kind }
-	for range ticks.Every(ctx, 200*time.Millisecond) {
-		status, err := store.Client().Status(ctx)
-		if err == nil && slices.ContainsFunc(status.Problems, ofKind) == want {
-			return
-		}
-	}
-	t.Fatalf("whether the status has the problem %s has not become %v", kind, want)
+	testenv.EventuallyWithin(t, 2*time.Minute, fmt.Sprintf("the status has %s: %t", kind, want), func() (any, bool) {
+		status, err := store.Client().Status(t.Context())
+		return status.Problems, err == nil && slices.ContainsFunc(status.Problems, ofKind) == want
+	})
 }

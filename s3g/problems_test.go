@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -158,16 +160,15 @@ func TestExpiringKeys(t *testing.T) {
 // waitForProblems returns the problems in the status of the cluster once there are n.
 func waitForProblems(t *testing.T, cluster *ozonetest.Cluster, n int) []client.Problem {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	var problems []client.Problem
-	for len(problems) < n {
-		status, err := cluster.Client().Status(ctx)
+	testenv.EventuallyWithin(t, time.Minute, fmt.Sprint(n, " problems"), func() (any, bool) {
+		status, err := cluster.Client().Status(t.Context())
 		if err != nil {
-			t.Fatalf("%v, problems: %v", err, problems)
+			t.Fatal(err)
 		}
 		problems = status.Problems
-	}
+		return problems, len(problems) >= n
+	})
 	return problems
 }
 

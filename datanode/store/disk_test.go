@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -51,16 +52,6 @@ func twoDisks(t *testing.T, change func(*store.Options)) (s *store.Set, bad *vfs
 }
 
 var small = bytesFor(1, 100)
-
-// eventually waits until cond returns true, for up to a minute.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for late := time.Now().Add(time.Minute); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(late) {
-			t.Fatal("not in time: " + what)
-		}
-	}
-}
 
 // A disk that hangs in any operation only delays callers that need this disk, until their
 // deadline. Then it is isolated, and all others continue.
@@ -105,7 +96,7 @@ func TestHungDisk(t *testing.T) {
 			work(2)
 			_, before, _ := s.Reports(0)
 			// The disk is isolated as soon as an operation of this kind hangs for too long.
-			eventually(t, "the disk is given up", func() bool {
+			testenv.Eventually(t, "the disk is given up", func() bool {
 				s.IsolateHanging(time.Now())
 				return s.Disks()[0].Failed
 			})
@@ -161,7 +152,7 @@ func TestRepairOntoAHungDisk(t *testing.T) {
 			} else if err := r.Finish(ctx); !errors.Is(err, ozerr.DiskFailed) {
 				t.Fatalf("finish: %v", err)
 			}
-			eventually(t, "the next repair starts", func() bool {
+			testenv.Eventually(t, "the next repair starts", func() bool {
 				r, _ = s.Repair(ctx, store.LogID{Container: 1}, unbounded)
 				return r != nil
 			})

@@ -416,21 +416,18 @@ func (w *damageWorld) damageFile(path string) string {
 func (w *damageWorld) await(what string, why func(context.Context) (string, error)) {
 	w.t.Helper()
 	began := time.Now()
-	for {
+	testenv.EventuallyWithin(w.t, repairedWithin, what, func() (any, bool) {
 		said, err := why(w.t.Context())
 		if err == nil && said == "" {
-			break
-		}
-		if time.Since(began) > repairedWithin {
-			w.t.Fatalf("%s: not after %v: %s %v", what, repairedWithin, said, err)
+			return nil, true
 		}
 		for _, p := range w.c.All() {
 			if how, ended := p.Ended(); ended {
 				w.t.Fatalf("%s: %s ended: %v\n%s", what, p.Name, how, p.Tail(4<<10))
 			}
 		}
-		time.Sleep(100 * time.Millisecond) // other processes can only be polled
-	}
+		return []any{said, err}, false
+	})
 	w.longest = max(w.longest, time.Since(began))
 }
 

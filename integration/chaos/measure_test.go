@@ -45,16 +45,12 @@ func start(t *testing.T, o integration.Options) (*integration.Cluster, *s3) {
 // mustDo repeats a request until it succeeds, because a cluster that has just started may return 503.
 func mustDo(t *testing.T, s *s3, r request) *answer {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; {
-		a := s.do(t.Context(), 0, r)
-		if a.ok() {
-			return a
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s %s: %v", r.method, r.path, a)
-		}
-		time.Sleep(20 * time.Millisecond) // before the next try
-	}
+	var a *answer
+	testenv.EventuallyWithin(t, time.Minute, r.method+" "+r.path, func() (any, bool) {
+		a = s.do(t.Context(), 0, r)
+		return a, a.ok()
+	})
+	return a
 }
 
 // stalls are the longest requests of a kind, and how many failed.
@@ -197,16 +193,11 @@ func TestDatanodeLost(t *testing.T) {
 	}
 	fullest(t, dir, c.Datanodes).Kill() // it has data to lose
 	began := time.Now()
-	var why string
-	for limit := bound(10*time.Minute*time.Duration(1+put>>30/10), 4*time.Minute); ; {
-		if why, err = st.redundant(t.Context()); err == nil && why == "" {
-			break
-		}
-		if time.Since(began) > limit {
-			t.Fatalf("after %v: %s %v", time.Since(began), why, err)
-		}
-		time.Sleep(200 * time.Millisecond) // other processes can only be polled
-	}
+	limit := bound(10*time.Minute*time.Duration(1+put>>30/10), 4*time.Minute)
+	testenv.EventuallyWithin(t, limit, "full redundancy", func() (any, bool) {
+		why, err := st.redundant(t.Context())
+		return []any{why, err}, err == nil && why == ""
+	})
 	took := time.Since(began)
 	found, err := st.look(t.Context(), true)
 	if err != nil {

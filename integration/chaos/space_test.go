@@ -134,16 +134,10 @@ func behind(t *testing.T, c *integration.Cluster) *storage {
 // wait waits until why returns "".
 func wait(t *testing.T, what string, why func(context.Context) (string, error)) {
 	t.Helper()
-	for end := time.Now().Add(repairedWithin); ; {
+	testenv.EventuallyWithin(t, repairedWithin, what, func() (any, bool) {
 		said, err := why(t.Context())
-		if err == nil && said == "" {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: not in %v: %s %v", what, repairedWithin, said, err)
-		}
-		time.Sleep(100 * time.Millisecond) // other processes can only be polled
-	}
+		return []any{said, err}, err == nil && said == ""
+	})
 }
 
 // noise returns random bytes that are always the same for a size and differ between sizes.

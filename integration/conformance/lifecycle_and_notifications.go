@@ -3,7 +3,8 @@ package conformance
 import (
 	"fmt"
 	"strings"
-	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // lifecycleDoc returns a lifecycle document. Each rule is the content of a Rule element without
@@ -95,20 +96,6 @@ func lifecycleChapter(b *book) {
 	lifecycleRuns(b)
 }
 
-// eventually waits until ok returns true.
-func (c *Client) eventually(what string, ok func() bool) {
-	c.t.Helper()
-	tick, end := time.NewTicker(50*time.Millisecond), time.After(time.Minute)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-end:
-			c.t.Fatal("never: " + what)
-		}
-	}
-}
-
 // lifecycleRuns adds the cases for the effect of rules. They need a store whose day lasts a second.
 func lifecycleRuns(b *book) {
 	b.op("Lifecycle/Expiration")
@@ -120,26 +107,26 @@ func lifecycleRuns(b *book) {
 	add("by prefix", func(c *Client) {
 		name := c.filledBucket("go/1", "go/2", "stay/1")
 		put(c, name, lifecycleDoc("<Filter><Prefix>go/</Prefix></Filter>"+inADay))
-		c.eventually("only stay/1 is left", func() bool { return c.list(name, "").keys() == "stay/1" })
+		testenv.Eventually(c.t, "only stay/1 is left", func() bool { return c.list(name, "").keys() == "stay/1" })
 	})
 	add("by tag", func(c *Client) {
 		name := c.filledBucket("stay")
 		c.ok("PUT", "/"+name+"/go", "x", "X-Amz-Tagging", "temporary=yes")
 		put(c, name, lifecycleDoc("<Filter><Tag><Key>temporary</Key><Value>yes</Value></Tag></Filter>"+inADay))
-		c.eventually("only stay is left", func() bool { return c.list(name, "").keys() == "stay" })
+		testenv.Eventually(c.t, "only stay is left", func() bool { return c.list(name, "").keys() == "stay" })
 	})
 	add("by size", func(c *Client) {
 		name := c.bucket()
 		c.ok("PUT", "/"+name+"/small", "x")
 		c.ok("PUT", "/"+name+"/large", filled(1000, 'x'))
 		put(c, name, lifecycleDoc("<Filter><ObjectSizeGreaterThan>500</ObjectSizeGreaterThan></Filter>"+inADay))
-		c.eventually("only small is left", func() bool { return c.list(name, "").keys() == "small" })
+		testenv.Eventually(c.t, "only small is left", func() bool { return c.list(name, "").keys() == "small" })
 	})
 	add("of a versioned bucket makes markers", func(c *Client) {
 		name := c.versioned()
 		id := c.put("/"+name+"/k", "kept")
 		put(c, name, lifecycleDoc(allKeys+inADay))
-		c.eventually("a marker", func() bool { return c.versions(name, "").keys() == "k k!*" })
+		testenv.Eventually(c.t, "a marker", func() bool { return c.versions(name, "").keys() == "k k!*" })
 		c.same("body", c.ok("GET", "/"+name+"/k?versionId="+id, "").Body, "kept")
 	})
 	add("of all but the newest old versions", func(c *Client) {
@@ -148,26 +135,26 @@ func lifecycleRuns(b *book) {
 			c.put("/"+name+"/k", body)
 		}
 		put(c, name, lifecycleDoc("<NoncurrentVersionExpiration><NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>"))
-		c.eventually("one old version is left", func() bool { return c.versions(name, "").keys() == "k* k" })
+		testenv.Eventually(c.t, "one old version is left", func() bool { return c.versions(name, "").keys() == "k* k" })
 	})
 	add("of old versions", func(c *Client) {
 		name := c.versioned()
 		c.put("/"+name+"/k", "old")
 		c.put("/"+name+"/k", "new")
 		put(c, name, lifecycleDoc(allKeys+"<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"))
-		c.eventually("one version", func() bool { return c.versions(name, "").keys() == "k*" })
+		testenv.Eventually(c.t, "one version", func() bool { return c.versions(name, "").keys() == "k*" })
 		c.same("body", c.ok("GET", "/"+name+"/k", "").Body, "new")
 	})
 	add("of lonely markers", func(c *Client) {
 		name := c.versioned()
 		c.ok("DELETE", "/"+name+"/k", "")
 		put(c, name, lifecycleDoc(allKeys+"<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"))
-		c.eventually("nothing", func() bool { return c.versions(name, "").keys() == "" })
+		testenv.Eventually(c.t, "nothing", func() bool { return c.versions(name, "").keys() == "" })
 	})
 	add("of uploads", func(c *Client) {
 		u := c.start("/" + c.bucket() + "/k")
 		put(c, strings.Split(u.path, "/")[1], lifecycleDoc(allKeys+"<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"))
-		c.eventually("no upload", func() bool { return c.do("GET", u.query(""), "").Status == 404 })
+		testenv.Eventually(c.t, "no upload", func() bool { return c.do("GET", u.query(""), "").Status == 404 })
 	})
 	add("never of locked versions", func(c *Client) {
 		name := c.lockable()
@@ -176,12 +163,14 @@ func lifecycleRuns(b *book) {
 		c.put("/"+name+"/other", "old")
 		c.put("/"+name+"/other", "new")
 		put(c, name, lifecycleDoc(allKeys+"<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"))
-		c.eventually("the unlocked one goes", func() bool { return c.versions(name, "").keys() == "k* k other*" })
+		testenv.Eventually(c.t, "the unlocked one goes", func() bool {
+			return c.versions(name, "").keys() == "k* k other*"
+		})
 	})
 	add("not of a disabled rule", func(c *Client) {
 		name := c.filledBucket("stay/1", "go/1")
 		put(c, name, lifecycleDoc("<Filter><Prefix>stay/</Prefix></Filter>"+inADay+"<Status>Disabled</Status>", "<Filter><Prefix>go/</Prefix></Filter>"+inADay))
-		c.eventually("only stay/1 is left", func() bool { return c.list(name, "").keys() == "stay/1" })
+		testenv.Eventually(c.t, "only stay/1 is left", func() bool { return c.list(name, "").keys() == "stay/1" })
 	})
 	b.add("GET has the expiration", func(c *Client) {
 		path := c.object("x")

@@ -67,13 +67,10 @@ func (c containers) start(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	for host, program := range c.programs {
-		for exec.CommandContext(ctx, "docker", "exec", c.container(host), program, "healthcheck").Run() != nil {
-			select {
-			case <-ctx.Done():
-				t.Fatalf("%s did not become healthy", host)
-			case <-time.After(500 * time.Millisecond):
-			}
-		}
+		testenv.EventuallyWithin(t, 2*time.Minute, host+" is healthy", func() (any, bool) {
+			err := exec.CommandContext(ctx, "docker", "exec", c.container(host), program, "healthcheck").Run()
+			return err, err == nil
+		})
 	}
 }
 

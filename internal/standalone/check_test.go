@@ -70,7 +70,7 @@ func logWith(t *testing.T, dir string, text []byte) (path string, offset int64) 
 // find damage and have it repaired before a check begins.
 func awaitMark(t *testing.T, path string) {
 	t.Helper()
-	eventually(t, "the log ends with a mark", func() bool {
+	testenv.Eventually(t, "the log ends with a mark", func() bool {
 		content, _ := os.ReadFile(path)
 		last := content[max(len(content)-format.RecordHeaderSize, 0):]
 		return bytes.HasPrefix(last, []byte("mOzR")) && format.Type(last[8]) == format.Mark
@@ -130,7 +130,7 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 				if wantFinding(t, r, check.KindDamagedCopy, "victim"); r.DeletionsStopped {
 					t.Error("one damaged copy has stopped the deletions")
 				}
-				eventually(t, "the check passes again", func() bool {
+				testenv.Eventually(t, "the check passes again", func() bool {
 					return runCheck(t, c, client.CheckOptions{ReadData: true}).Passed
 				})
 			})
@@ -180,7 +180,7 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 	if r := runCheck(t, c, client.CheckOptions{ResumeDeletions: true}); r.Passed || r.DeletionsStopped {
 		t.Errorf("after the deletions were resumed: %v", r)
 	}
-	eventually(t, "the deleted block is gone", func() bool { return !isStored() })
+	testenv.Eventually(t, "the deleted block is gone", func() bool { return !isStored() })
 	do(t, "DELETE", c.Endpoint()+"/bucket/victim", nil)
 	mustPassCheck(t, c)
 }
@@ -188,7 +188,7 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 func TestCheckRunsByItself(t *testing.T) {
 	t.Parallel()
 	c := start(t, Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{"mini.om.check.interval": "100ms"})})
-	eventually(t, "the status says when a check has passed", func() bool {
+	testenv.Eventually(t, "the status says when a check has passed", func() bool {
 		status, err := c.Client().Status(t.Context())
 		return err == nil && !status.CheckPassed.IsZero() && status.DataCheckPassed.IsZero()
 	})
@@ -248,7 +248,10 @@ func TestCheckFindsAnUnknownContainer(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r *ompb.CheckReport
-	eventually(t, "the check fails", func() bool { r = runCheck(t, c, client.CheckOptions{}); return !r.Passed })
+	testenv.Eventually(t, "the check fails", func() bool {
+		r = runCheck(t, c, client.CheckOptions{})
+		return !r.Passed
+	})
 	if len(r.Findings) != 1 || r.Findings[0].Kind != check.KindUnknownContainer || !r.DeletionsStopped {
 		t.Errorf("the check finds %v", r)
 	}

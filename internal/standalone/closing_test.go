@@ -93,22 +93,6 @@ func states(t *testing.T, c *Cluster) map[string]int {
 	return out
 }
 
-// eventually polls until f returns true. The servers send no notification of these changes.
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	deadline := time.NewTimer(time.Minute)
-	defer deadline.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !f() {
-		select {
-		case <-deadline.C:
-			t.Fatalf("waiting in vain for: %s", what)
-		case <-tick.C:
-		}
-	}
-}
-
 // closeAll makes om close every container and returns when the datanodes do.
 func closeAll(t *testing.T, c *Cluster) {
 	t.Helper()
@@ -123,7 +107,7 @@ func closeAll(t *testing.T, c *Cluster) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the datanodes take no new blocks", func() bool {
+	testenv.Eventually(t, "the datanodes take no new blocks", func() bool {
 		for _, x := range list {
 			for _, d := range c.nodes.all() {
 				if !errors.Is(d.Write(t.Context(), nothing(x.Id), nil), ozerr.ContainerClosed) {
@@ -154,7 +138,7 @@ func TestContainerClosesDuringAStream(t *testing.T) {
 		if err := stored(t.Context(), c, ref, data); err != nil {
 			t.Errorf("%d datanodes: %v", nodes, err)
 		}
-		eventually(t, "the stream's container is closed", func() bool {
+		testenv.Eventually(t, "the stream's container is closed", func() bool {
 			s := states(t, c)
 			return s["CLOSED"] > 0 && s["CLOSING"] == 0
 		})
@@ -186,7 +170,7 @@ func TestTinyContainers(t *testing.T) {
 	if s := states(t, c); s["CLOSED"]+s["CLOSING"] < 2 {
 		t.Error("too few containers closed during the streams for this to prove anything")
 	}
-	eventually(t, "containers are closed", func() bool { return states(t, c)["CLOSED"] > 2 })
+	testenv.Eventually(t, "containers are closed", func() bool { return states(t, c)["CLOSED"] > 2 })
 }
 
 // paced is a body with about 10 MB/s, so that containers fill up and close during the upload.

@@ -55,7 +55,7 @@ func TestOnlyOMNamesItsBackup(t *testing.T) {
 	}
 	do(t, "PUT", c.Endpoint()+"/bucket/needle", nil)
 	_, index, _ := ombackup.Sources(t.Context(), []ombackup.Source{c.om})
-	eventually(t, "the datanode copies the metadata", func() bool {
+	testenv.Eventually(t, "the datanode copies the metadata", func() bool {
 		_, h, _, err := ombackup.Find(copies)
 		return err == nil && h.Index >= index
 	})
@@ -120,7 +120,7 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 	m.restart(func() {})
 	damaged := m.tables()
 	rot(t, filepath.Join(damaged, "table"), "eedle")
-	eventually(t, "the object can be read again", func() bool {
+	testenv.Eventually(t, "the object can be read again", func() bool {
 		resp, err := http.Get(m.Endpoint() + "/bucket/needle")
 		m.must(err)
 		defer resp.Body.Close()
@@ -132,7 +132,7 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 	if m.check(); m.tables() == damaged {
 		t.Error("om goes on with the damaged tables")
 	}
-	eventually(t, "the check passes", func() bool {
+	testenv.Eventually(t, "the check passes", func() bool {
 		return runCheck(t, m.Cluster, client.CheckOptions{ReadData: true}).Passed
 	})
 }

@@ -24,11 +24,11 @@ func TestOKToPullADisk(t *testing.T) {
 	}
 	others := m.disks.members()
 	others = slices.DeleteFunc(others, func(d disks.Info) bool { return d.Path == filepath.Dir(m.tables()) })
-	eventually(t, "one disk may be pulled", func() bool { return allowed(others[0].ID) })
+	testenv.Eventually(t, "one disk may be pulled", func() bool { return allowed(others[0].ID) })
 	if allowed(others[0].Path) {
 		t.Error("the file system with all folders may be pulled")
 	}
-	eventually(t, "the status knows of the shared disk", func() bool {
+	testenv.Eventually(t, "the status knows of the shared disk", func() bool {
 		status, _ := m.client.Status(t.Context())
 		return strings.Contains(status.Safety.Summary, "several copies on one disk")
 	})
@@ -64,11 +64,11 @@ func TestLastGoodCopyMayNotBePulled(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, 2, nil)
-			eventually(t, "a disk may be pulled", func() bool { return m.mayPull(2) })
+			testenv.Eventually(t, "a disk may be pulled", func() bool { return m.mayPull(2) })
 			path, payload := logWith(t, m.disk(1), content(0))
 			awaitMark(t, path)
 			damage(m, path, payload)
-			eventually(t, "the copy is repaired", func() bool { return m.mayPull(2) })
+			testenv.Eventually(t, "the copy is repaired", func() bool { return m.mayPull(2) })
 			logWith(t, m.disk(1), content(0))
 		})
 	}

@@ -144,17 +144,5 @@ func await(t *testing.T, what string, f func(context.Context) (saw any, ok bool)
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		saw, ok := f(ctx)
-		if ok {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("waited in vain until %s; last seen: %v", what, saw)
-		}
-	}
+	testenv.EventuallyWithin(t, time.Minute, what, func() (any, bool) { return f(ctx) })
 }

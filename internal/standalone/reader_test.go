@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestReaderKeepsWhatItReads: a reader gets all of an object, even if the object was deleted and
@@ -44,7 +45,7 @@ func TestReaderKeepsWhatItReads(t *testing.T) {
 			return r.Ready() != nil
 		}
 	}
-	eventually(t, "the object without readers is deleted", gone("unread"))
+	testenv.Eventually(t, "the object without readers is deleted", gone("unread"))
 	for key, r := range readers {
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, body) {
 			t.Errorf("what was %s ended after %d of %d bytes: %v", key, len(got), len(body), err)
@@ -52,6 +53,6 @@ func TestReaderKeepsWhatItReads(t *testing.T) {
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}
-		eventually(t, "what was "+key+" is deleted after its reader", gone(key))
+		testenv.Eventually(t, "what was "+key+" is deleted after its reader", gone(key))
 	}
 }

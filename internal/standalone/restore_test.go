@@ -132,7 +132,7 @@ func TestRestoreOlderMetadata(t *testing.T) {
 		}
 		loaded <- nil
 	}()
-	eventually(t, "some load", func() bool { return acked.Load() > 20 })
+	testenv.Eventually(t, "some load", func() bool { return acked.Load() > 20 })
 	before := acked.Load()
 	_, h := backUp(t, c, backups)
 	after := acked.Load()
@@ -178,7 +178,7 @@ func TestRestoreOlderMetadata(t *testing.T) {
 	if err := c.Client().CloseContainer(t.Context(), newBlock.Container); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the new container is fenced", func() bool {
+	testenv.Eventually(t, "the new container is fenced", func() bool {
 		info, err := c.Client().GetContainer(t.Context(), newBlock.Container)
 		return err == nil && info.Fenced
 	})
@@ -228,7 +228,7 @@ func TestRestoreNewerMetadata(t *testing.T) {
 	if err := stored(t.Context(), c, client.KeyRef{BucketRef: bucket, Key: "lost"}, []byte("lost")); err == nil {
 		t.Error("the lost object was read")
 	}
-	eventually(t, "the lost object is listed by name", func() bool {
+	testenv.Eventually(t, "the lost object is listed by name", func() bool {
 		var missing []string
 		err := c.Client().MissingObjects(t.Context(), func(o client.MissingObject) error {
 			missing = append(missing, o.Key)
@@ -249,7 +249,7 @@ func TestRestoreFromDatanode(t *testing.T) {
 	do(t, "PUT", c.Endpoint()+"/bucket/kept", []byte("kept"))
 	_, index, _ := ombackup.Sources(t.Context(), []ombackup.Source{c.om})
 	copies := filepath.Join(dir, "datanode-1", "om-backup")
-	eventually(t, "the datanode copies the metadata", func() bool {
+	testenv.Eventually(t, "the datanode copies the metadata", func() bool {
 		_, h, _, err := ombackup.Find(copies)
 		return err == nil && h.Index >= index
 	})

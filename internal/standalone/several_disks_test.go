@@ -99,7 +99,7 @@ func (m *machine) check() {
 // await waits until the disks are in these states, and there are no problems but those with such titles.
 func (m *machine) await(states string, titles ...string) {
 	m.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	testenv.EventuallyWithin(m.t, 2*time.Minute, "the disks are "+states, func() (any, bool) {
 		st, err := m.client.Status(m.t.Context())
 		var got []string
 		for _, d := range st.Disks {
@@ -110,12 +110,9 @@ func (m *machine) await(states string, titles ...string) {
 			return p.Title != "Space is running out" &&
 				!slices.ContainsFunc(titles, func(title string) bool { return strings.Contains(p.Title, title) })
 		}
-		if err == nil && strings.Join(got, " ") == states && !slices.ContainsFunc(st.Problems, unexpected) {
-			return
-		} else if time.Now().After(end) {
-			m.t.Fatalf("the disks are %v, want %s; problems: %+v, %v", got, states, st.Problems, err)
-		}
-	}
+		done := err == nil && strings.Join(got, " ") == states && !slices.ContainsFunc(st.Problems, unexpected)
+		return []any{got, st.Problems, err}, done
+	})
 }
 
 func (m *machine) tables() string {
@@ -162,7 +159,10 @@ func TestTablesAreBuiltAgain(t *testing.T) {
 	if after := fmt.Sprint(len(buckets())); after != before || m.tables() == damaged {
 		t.Errorf("%s buckets of %s, with the tables in %s", after, before, m.tables())
 	}
-	eventually(t, "the damaged tables are deleted", func() bool { _, err := os.Stat(damaged); return err != nil })
+	testenv.Eventually(t, "the damaged tables are deleted", func() bool {
+		_, err := os.Stat(damaged)
+		return err != nil
+	})
 }
 
 func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
@@ -182,7 +182,9 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	m.put()
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
-	eventually(t, "om has moved", func() bool { return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil })
+	testenv.Eventually(t, "om has moved", func() bool {
+		return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil
+	})
 	m.put()
 	m.check()
 	m.must(os.Remove(lost))
@@ -205,7 +207,9 @@ func TestTablesLeaveAFullDisk(t *testing.T) {
 	var st syscall.Statfs_t
 	m.must(syscall.Statfs(full, &st))
 	m.must(os.WriteFile(full+"/other", make([]byte, st.Bavail*uint64(st.Bsize)-10<<20), 0o600))
-	eventually(t, "om has moved", func() bool { return filepath.Dir(m.tables()) != full && m.disks.om.trouble() == nil })
+	testenv.Eventually(t, "om has moved", func() bool {
+		return filepath.Dir(m.tables()) != full && m.disks.om.trouble() == nil
+	})
 	m.put()
 	m.restart(func() {})
 }
@@ -234,7 +238,9 @@ func TestAFullStoreLosesItsTables(t *testing.T) {
 	}
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
-	eventually(t, "om has moved", func() bool { return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil })
+	testenv.Eventually(t, "om has moved", func() bool {
+		return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil
+	})
 	m.check()
 	do(t, http.MethodDelete, m.Endpoint()+"/bucket/large0", nil)
 }
@@ -281,7 +287,7 @@ func TestTwoDisks(t *testing.T) {
 	m.restart(func() {})
 	m.put()
 	m.must(os.Remove(m.disk(1)))
-	eventually(t, "the old datanode is forgotten", func() bool {
+	testenv.Eventually(t, "the old datanode is forgotten", func() bool {
 		nodes, err := m.client.ListNodes(t.Context())
 		return err == nil && len(nodes) == 2 && m.Datanodes() == 2 &&
 			!slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { _, runs := m.nodes.byID.Load(n.ID); return !runs })
@@ -330,9 +336,9 @@ func TestReplacedDiskReturns(t *testing.T) {
 		}
 	}
 	m.restart(func() { m.must(os.Rename(old.Path, old.Path+".real")) })
-	eventually(t, "the old datanode is out of service", inState(ompb.Decommissioning))
+	testenv.Eventually(t, "the old datanode is out of service", inState(ompb.Decommissioning))
 	m.restart(func() { m.must(os.RemoveAll(old.Path), os.Rename(old.Path+".real", old.Path)) })
-	eventually(t, "the old datanode is in service", inState(ompb.InService))
+	testenv.Eventually(t, "the old datanode is in service", inState(ompb.InService))
 	if now := m.disks.members(); len(now) != 3 || now[2].Trouble != nil || !slices.Equal(now[2].Nodes, old.Nodes) {
 		t.Errorf("the disks are %+v", now)
 	}
@@ -367,9 +373,12 @@ func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	m := newMachine(t, 3, nil)
 	gone := slices.DeleteFunc(slices.Clone(m.o.DataDirs), func(dir string) bool { return dir == filepath.Dir(m.tables()) })
 	m.unplug(gone[0])
-	eventually(t, "a disk is lost", func() bool { return m.Datanodes() == 2 })
+	testenv.Eventually(t, "a disk is lost", func() bool { return m.Datanodes() == 2 })
 	m.unplug(gone[1])
-	eventually(t, "the store is read-only", func() bool { _, stuck := m.disks.set.Limits(); return stuck != nil })
+	testenv.Eventually(t, "the store is read-only", func() bool {
+		_, stuck := m.disks.set.Limits()
+		return stuck != nil
+	})
 	do(t, http.MethodHead, m.Endpoint()+"/bucket/0", nil) // the third copy of its data may not be there yet
 	if err := m.client.CreateVolume(t.Context(), "volume", "owner"); !strings.Contains(fmt.Sprint(err), "read-only") {
 		t.Error(err)

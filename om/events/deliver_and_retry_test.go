@@ -1,7 +1,6 @@
 package events_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -102,21 +102,10 @@ func eventNames(t *testing.T, message []byte) (out []string) {
 // eventually waits until got gives want.
 func eventually(t *testing.T, what string, got func() []string, want []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	testenv.EventuallyWithin(t, time.Minute, fmt.Sprintf("%s: %q", what, want), func() (any, bool) {
 		have := got()
-		if slices.Equal(have, want) {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%s: %q, want %q", what, have, want)
-		}
-	}
+		return have, slices.Equal(have, want)
+	})
 }
 
 // without leaves out the test events, which need not come.

@@ -2,7 +2,6 @@ package lifecycle_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -88,21 +88,10 @@ func (f *fixture) versions() []string {
 // becomes waits until versions returns want.
 func (f *fixture) becomes(want ...string) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	testenv.EventuallyWithin(f.t, time.Minute, fmt.Sprintf("the versions are %q", want), func() (any, bool) {
 		got := f.versions()
-		if slices.Equal(got, want) {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			f.t.Fatalf("the versions are %q, not %q", got, want)
-		}
-	}
+		return got, slices.Equal(got, want)
+	})
 }
 
 // The last key in order expires too, which shows that the round has passed the keys that stay.
@@ -205,24 +194,13 @@ func TestLifecycleAbortsUploads(t *testing.T) {
 		}
 	}
 	f.rules(&expiration.Rule{AbortUploadDays: 1, Prefix: "tmp/"})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		l, err := f.c.ListUploads(ctx, f.bucket, client.UploadListOptions{})
+	testenv.EventuallyWithin(t, time.Minute, "only the other upload is open", func() (any, bool) {
+		l, err := f.c.ListUploads(t.Context(), f.bucket, client.UploadListOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(l.Uploads) == 1 && l.Uploads[0].Key == "other" {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("open uploads: %v", l.Uploads)
-		}
-	}
+		return l.Uploads, len(l.Uploads) == 1 && l.Uploads[0].Key == "other"
+	})
 }
 
 // The bucket has more versions than a page. The current version of each key and the newest

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 )
 
@@ -103,21 +104,16 @@ func TestStalledDiskMovesLeadership(t *testing.T) {
 // otherLeader waits for another node than n to serve as leader.
 func (c *cluster) otherLeader(n *Node) *Node {
 	c.t.Helper()
-	ctx := testContext(c.t)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		for _, o := range c.nodes {
-			if _, leads := o.Leading(); o != n && leads {
-				return o
+	var other *Node
+	testenv.Eventually(c.t, "another node leads", func() bool {
+		for _, other = range c.nodes {
+			if _, leads := other.Leading(); other != n && leads {
+				return true
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			c.t.Fatal("no other node leads")
-		}
-	}
+		return false
+	})
+	return other
 }
 
 // A write that hangs for too long ends the process. A write that fails ends it at once.

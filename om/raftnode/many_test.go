@@ -112,14 +112,7 @@ func TestCheckpointAfterManyRequests(t *testing.T) {
 	for i := range 12 {
 		mustPropose(t, n, createVolume(fmt.Sprintf("vol-%02d", i)))
 	}
-	ctx := testContext(t)
-	for n.snaps.index() == 0 {
-		select {
-		case <-ctx.Done():
-			t.Fatal("no checkpoint after 12 requests, the limit is 10")
-		case <-time.After(10 * time.Millisecond): // the loop ticks each second
-		}
-	}
+	testenv.Eventually(t, "a checkpoint after 12 requests", func() bool { return n.snaps.index() != 0 })
 }
 
 // install installs a snapshot like a leader and an empty follower, but without a network.

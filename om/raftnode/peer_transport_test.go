@@ -74,21 +74,16 @@ func TestMembersChangeTheirAddresses(t *testing.T) {
 // recordAddresses waits until the log has the current addresses of all running members.
 func (c *cluster) recordAddresses() {
 	c.t.Helper()
-	for ctx := testContext(c.t); ; {
+	ctx := testContext(c.t)
+	testenv.EventuallyWithin(c.t, patience, "the log has the present addresses", func() (any, bool) {
 		leader := c.leader()
 		err := leader.RecordAddresses(ctx)
 		recorded := err == nil
 		for _, s := range leader.raft.GetConfiguration().Configuration().Servers {
 			recorded = recorded && string(s.Address) == c.nodes[string(s.ID)].cfg.self().RaftAddress
 		}
-		if recorded {
-			return
-		}
-		if ctx.Err() != nil {
-			c.t.Fatalf("the log has other addresses: %v", err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return err, recorded
+	})
 }
 
 // checkMoved checks that the cluster still has its data, and that all members have their new addresses.

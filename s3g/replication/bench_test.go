@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 var (
@@ -52,7 +54,7 @@ func measure(b *testing.B, mc string, from *site, outage bool) {
 		}
 	})
 	arrived := func(n int) {
-		await(b, "all objects have arrived", func() (all bool) { l.set(func() { all = len(arrivals) >= n }); return all })
+		testenv.Eventually(b, "all objects have arrived", func() (all bool) { l.set(func() { all = len(arrivals) >= n }); return all })
 	}
 	from.load("warm", *putRate)
 	start := from.processorTime()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 var versionCount = flag.Int("versions", 40, "how many versions the key has in the tests of many versions")
@@ -82,7 +84,10 @@ func awaitCount(t *testing.T, what string, count func() int) {
 	defer logDuration(t, "waiting")()
 	for now := count(); now < *versionCount; {
 		before := now
-		await(t, fmt.Sprint("more than ", before, " ", what), func() bool { now = count(); return now != before })
+		testenv.Eventually(t, fmt.Sprint("more than ", before, " ", what), func() bool {
+			now = count()
+			return now != before
+		})
 	}
 }
 

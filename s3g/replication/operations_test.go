@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
@@ -132,7 +133,7 @@ func TestRealMC(t *testing.T) {
 		t.Helper()
 		ours.settle(0)
 		defer func() { wantEqual(ours, theirs, true) }()
-		await(t, "MinIO has sent everything", func() bool {
+		testenv.Eventually(t, "MinIO has sent everything", func() bool {
 			n := len(ours.versions(""))
 			return n == len(theirs.versions("")) && fmt.Sprint(ours.contents(true)) == fmt.Sprint(theirs.contents(true))
 		})
@@ -163,5 +164,5 @@ func TestRealMC(t *testing.T) {
 	check(t, ours.s3.SetBucketReplication(t.Context(), bucket, rules))
 	mc("Remote Bucket: "+strings.TrimPrefix(theirs.url, "http://")+"/photos\n", "replicate", "ls", "ours/photos")
 	mc("", "replicate", "rm", "ours/photos", "--all", "--force")
-	await(t, "the failed change is dropped", func() bool { return ours.target().Failed == 0 })
+	testenv.Eventually(t, "the failed change is dropped", func() bool { return ours.target().Failed == 0 })
 }

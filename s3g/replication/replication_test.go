@@ -156,7 +156,7 @@ func TestOutage(t *testing.T) {
 	from.replicateTo(l.url)
 	l.set(func() { l.down = true })
 	from.write("", true)
-	await(t, "the status names the target", func() bool {
+	testenv.Eventually(t, "the status names the target", func() bool {
 		jobs := must(from.store.Client().Status(t.Context()))(t).Jobs
 		return len(jobs) == 1 && jobs[0].Waiting > 0 && strings.Contains(jobs[0].Error, l.url)
 	})
@@ -171,7 +171,7 @@ func TestOutage(t *testing.T) {
 		return err
 	}))
 	from = ozone(t, ozonetest.DataDir(dir))
-	await(t, "the target is missed again", func() bool { return from.target().Trouble != "" })
+	testenv.Eventually(t, "the target is missed again", func() bool { return from.target().Trouble != "" })
 	l.set(func() { l.down = false })
 	from.settle(0)
 	wantEqual(from, to, true)
@@ -204,7 +204,7 @@ func TestFailuresDelayNothingElse(t *testing.T) {
 	must(to.store.Client().SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(0))}))(t)
 	must(replication.Register(t.Context(), from.store.Client(), client.S3Bucket(bucket), from.target().ID,
 		client.TargetAddress{URL: to.url, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}))(t)
-	await(t, "the failed changes are sent", func() bool { return from.target().Failed == 0 })
+	testenv.Eventually(t, "the failed changes are sent", func() bool { return from.target().Failed == 0 })
 	from.settle(0)
 	wantEqual(from, to, true)
 }
@@ -485,9 +485,12 @@ func TestTargetKeepsItsVersions(t *testing.T) {
 		t.Error("a copy without a date has replaced the version")
 	}
 	from.tag("forged", "", map[string]string{"a": "b"})
-	await(t, "the gateway knows the new rule", func() bool { return !from.target().Scanning })
+	testenv.Eventually(t, "the gateway knows the new rule", func() bool { return !from.target().Scanning })
 	l.set(func() { l.down = false })
-	await(t, "only the forged version is left", func() bool { t := from.target(); return t.Failed > 0 && t.Waiting == 0 })
+	testenv.Eventually(t, "only the forged version is left", func() bool {
+		t := from.target()
+		return t.Failed > 0 && t.Waiting == 0
+	})
 	if after := to.contents(true); !slices.Equal(before, after) {
 		t.Errorf("the target had %q, and has %q", before, after)
 	}

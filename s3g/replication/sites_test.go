@@ -25,6 +25,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
@@ -58,15 +59,6 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func await(t testing.TB, what string, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); ticks.Sleep(t.Context(), 20*time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
-
 func siteAt(t testing.TB, address, key, secret string) *site {
 	core := must(minio.NewCore(strings.TrimPrefix(address, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4(key, secret, ""), Region: "us-east-1"}))(t)
@@ -96,7 +88,7 @@ func serverProcess(t testing.TB, program string) *site {
 	t.Cleanup(func() { _ = cmd.Wait() })
 	s := siteAt(t, "http://"+l.Addr().String(), rootKey, rootSecret)
 	s.pid = cmd.Process.Pid
-	await(t, "the server runs", func() bool { _, err := s.s3.ListBuckets(s.ctx); return err == nil })
+	testenv.Eventually(t, "the server runs", func() bool { _, err := s.s3.ListBuckets(s.ctx); return err == nil })
 	return s
 }
 
@@ -158,7 +150,7 @@ func (s *site) target() client.Target {
 func (s *site) settle(failed uint64) {
 	s.t.Helper()
 	var t client.Target
-	await(s.t, "no change waits", func() bool { t = s.target(); return t.Waiting == 0 && !t.Scanning })
+	testenv.Eventually(s.t, "no change waits", func() bool { t = s.target(); return t.Waiting == 0 && !t.Scanning })
 	if t.Failed != failed {
 		s.t.Fatalf("%s; want %d failed", replication.Summary(t), failed)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -128,12 +129,8 @@ func TestMajorityIsNotOverruled(t *testing.T) {
 
 func untilCluster(t *testing.T, c *Client, want string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if id, err := c.Cluster(t.Context()); err == nil && id == want {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the client does not change to %s", want)
-		}
-	}
+	testenv.Eventually(t, "the client changes to "+want, func() bool {
+		id, err := c.Cluster(t.Context())
+		return err == nil && id == want
+	})
 }

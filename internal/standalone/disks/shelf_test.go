@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // shelf has the folders of a store, and the records that its journal has acknowledged. Disks are counted from 1.
@@ -188,14 +190,13 @@ func (s *shelf) want(states string) {
 // await does what Run does until the disks are in these states.
 func (s *shelf) await(states string) {
 	s.t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	testenv.EventuallyWithin(s.t, time.Minute, "the disks are "+states, func() (any, bool) {
 		for _, d := range s.set.all() {
 			d.watch()
 		}
-		if _ = s.set.tend(s.t.Context()); s.states() == states {
-			break
-		}
-	}
+		err := s.set.tend(s.t.Context())
+		return []any{s.states(), err}, s.states() == states
+	})
 	s.want(states)
 }
 

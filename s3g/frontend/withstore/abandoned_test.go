@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -40,7 +41,7 @@ func TestBodyThatNeverComes(t *testing.T) {
 			}
 		}
 	}
-	until(t, "the connections are closed", func() bool { return metric(t, s, "ozone_s3g_connections 0") })
+	testenv.Eventually(t, "the connections are closed", func() bool { return metric(t, s, "ozone_s3g_connections 0") })
 }
 
 // damaged is a store whose objects cannot be read to their end.

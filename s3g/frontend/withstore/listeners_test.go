@@ -83,15 +83,6 @@ func metric(t *testing.T, s *s3g.Server, line string) bool {
 	return strings.Contains("\n"+body, "\n"+line+"\n")
 }
 
-func until(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for late := time.Now().Add(time.Minute); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(late) {
-			t.Fatal("not in time: " + what)
-		}
-	}
-}
-
 // exchange sends a request and reads the response. The connection stays open for more.
 func exchange(t *testing.T, c net.Conn, r *bufio.Reader, request string) (*http.Response, string) {
 	t.Helper()

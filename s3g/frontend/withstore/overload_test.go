@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -33,7 +34,7 @@ func TestLargeBodiesLeaveRoomForSmallRequests(t *testing.T) {
 	for i := range 4 {
 		slow = append(slow, raw(t, s.HTTPAddr(), fmt.Sprintf(head, i)))
 	}
-	until(t, "the memory is taken", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 4") })
+	testenv.Eventually(t, "the memory is taken", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 4") })
 	var flood sync.WaitGroup
 	defer flood.Wait()
 	for range 40 { // more than may wait, too
@@ -59,7 +60,9 @@ func TestLargeBodiesLeaveRoomForSmallRequests(t *testing.T) {
 	for _, c := range slow {
 		_ = c.Close()
 	}
-	until(t, "the memory comes back", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 0") })
+	testenv.Eventually(t, "the memory comes back", func() bool {
+		return metric(t, s, "ozone_s3g_requests_in_flight 0")
+	})
 	if status, _, _ := ask(t, "PUT", url+"/bucket/large", large); status != 200 {
 		t.Errorf("large PUT after: %d", status)
 	}
@@ -91,7 +94,7 @@ func TestCopiesNeedMemory(t *testing.T) {
 		return status, body
 	}
 	slow := raw(t, s.HTTPAddr(), "PUT /bucket/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\nsome")
-	until(t, "the memory is taken", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 1") })
+	testenv.Eventually(t, "the memory is taken", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 1") })
 	for name, copied := range map[string]func() (int, string){"part": part, "for a checksum": checksum} {
 		if status, body := copied(); status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") {
 			t.Errorf("%s: %d %s", name, status, body)
@@ -101,7 +104,9 @@ func TestCopiesNeedMemory(t *testing.T) {
 		t.Errorf("shared: %d %s", status, body)
 	}
 	_ = slow.Close()
-	until(t, "the memory comes back", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 0") })
+	testenv.Eventually(t, "the memory comes back", func() bool {
+		return metric(t, s, "ozone_s3g_requests_in_flight 0")
+	})
 	for name, copied := range map[string]func() (int, string){"part": part, "for a checksum": checksum} {
 		if status, body := copied(); status != 200 {
 			t.Errorf("%s, after: %d %s", name, status, body)
@@ -114,7 +119,7 @@ func TestCopiesNeedMemory(t *testing.T) {
 func TestConnectionLimit(t *testing.T) {
 	s := listening(t, func(c *s3g.Config) { c.MaxConnections = 2 })
 	ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", "", "Connection", "close")
-	until(t, "that connection is closed", func() bool { return metric(t, s, "ozone_s3g_connections 0") })
+	testenv.Eventually(t, "that connection is closed", func() bool { return metric(t, s, "ozone_s3g_connections 0") })
 	const get = "GET /absent HTTP/1.1\r\nHost: x\r\n\r\n"
 	idle := func() net.Conn {
 		c := raw(t, s.HTTPAddr(), get)
@@ -124,25 +129,25 @@ func TestConnectionLimit(t *testing.T) {
 		return c
 	}
 	first := idle()
-	until(t, "the first is idle", func() bool { return metric(t, s, "ozone_s3g_connections_idle 1") })
+	testenv.Eventually(t, "the first is idle", func() bool { return metric(t, s, "ozone_s3g_connections_idle 1") })
 	second := idle()
-	until(t, "both are idle", func() bool { return metric(t, s, "ozone_s3g_connections_idle 2") })
+	testenv.Eventually(t, "both are idle", func() bool { return metric(t, s, "ozone_s3g_connections_idle 2") })
 	third := idle()
 	_ = first.SetReadDeadline(time.Now().Add(time.Minute))
 	if _, err := first.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
 		t.Errorf("the first connection lives: %v", err)
 	}
-	until(t, "the third is idle, too", func() bool { return metric(t, s, "ozone_s3g_connections_idle 2") })
+	testenv.Eventually(t, "the third is idle, too", func() bool { return metric(t, s, "ozone_s3g_connections_idle 2") })
 	for _, c := range []net.Conn{second, third} { // both handle a request now
 		_, _ = io.WriteString(c, "PUT /bucket/k HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nx")
 	}
-	until(t, "both are in work", func() bool { return metric(t, s, "ozone_s3g_connections_idle 0") })
+	testenv.Eventually(t, "both are in work", func() bool { return metric(t, s, "ozone_s3g_connections_idle 0") })
 	status, h, body := answerOf(t, raw(t, s.HTTPAddr(), ""))
 	if status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") || h.Get("Retry-After") == "" {
 		t.Errorf("one too many: %d %s", status, body)
 	}
 	_ = second.Close()
-	until(t, "there is a place again", func() bool { return metric(t, s, "ozone_s3g_connections 1") })
+	testenv.Eventually(t, "there is a place again", func() bool { return metric(t, s, "ozone_s3g_connections 1") })
 	idle()
 }
 
@@ -160,7 +165,9 @@ func TestConnectionsWithoutRequests(t *testing.T) {
 		raw(t, s.HTTPSAddr(), "")
 		raw(t, s.HTTPSAddr(), "\x16\x03\x01")
 	}
-	until(t, "the clients are connected", func() bool { return metric(t, s, "ozone_s3g_connections 4") && metric(t, s, "ozone_s3g_shed_total 8") })
+	testenv.Eventually(t, "the clients are connected", func() bool {
+		return metric(t, s, "ozone_s3g_connections 4") && metric(t, s, "ozone_s3g_shed_total 8")
+	})
 	if status, _, body := ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", ""); status != 200 {
 		t.Errorf("%d %s", status, body)
 	}
@@ -232,7 +239,7 @@ func TestConnectionsLeaveFiles(t *testing.T) {
 	for range 220 { // the clients' ends are files of this process, too
 		raw(t, s.HTTPAddr(), "")
 	}
-	until(t, "the longest idle ones are closed", func() bool {
+	testenv.Eventually(t, "the longest idle ones are closed", func() bool {
 		return metric(t, s, "ozone_s3g_connections 200") && metric(t, s, "ozone_s3g_shed_total 20")
 	})
 	if status, _, body := ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", ""); status != 200 {

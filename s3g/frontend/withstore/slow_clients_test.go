@@ -109,15 +109,10 @@ func TestStalledReader(t *testing.T) {
 	if n < size {
 		t.Errorf("the slow client got %d bytes", n)
 	}
-	for start := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+	testenv.Eventually(t, "the stalled client is dropped", func() bool {
 		_, _, body := ask(t, "GET", "http://"+s.AdminAddr()+"/metrics", "")
-		if strings.Contains(body, "ozone_s3g_requests_in_flight 0") {
-			return
-		}
-		if time.Since(start) > time.Minute {
-			t.Fatal("the stalled client is still served")
-		}
-	}
+		return strings.Contains(body, "ozone_s3g_requests_in_flight 0")
+	})
 }
 
 // A client that sends slowly is disconnected sooner when other requests wait for the memory of
@@ -129,7 +124,9 @@ func TestSlowBodyUnderPressure(t *testing.T) {
 	})
 	ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", "")
 	slow := raw(t, s.HTTPAddr(), "PUT /bucket/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\nx")
-	until(t, "the slow one is at work", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 1") })
+	testenv.Eventually(t, "the slow one is at work", func() bool {
+		return metric(t, s, "ozone_s3g_requests_in_flight 1")
+	})
 	stop := make(chan struct{})
 	var trickle sync.WaitGroup
 	trickle.Go(func() { // 2 KiB/s, which is enough when no other request waits
@@ -200,13 +197,13 @@ func TestSlowLoris(t *testing.T) {
 	})
 	defer trickle.Wait()
 	defer close(stop)
-	until(t, "they are connected", func() bool { return !metric(t, s, "ozone_s3g_connections 1") })
+	testenv.Eventually(t, "they are connected", func() bool { return !metric(t, s, "ozone_s3g_connections 1") })
 	for range 20 {
 		if status, _, body := ask(t, "GET", url+"/bucket/k", ""); status != 200 || body != "value" {
 			t.Fatalf("others: %d %s", status, body)
 		}
 	}
-	until(t, "all are shed", func() bool {
+	testenv.Eventually(t, "all are shed", func() bool {
 		_, _, body := ask(t, "GET", "http://"+s.AdminAddr()+"/metrics", "")
 		var open int
 		for line := range strings.Lines(body) {

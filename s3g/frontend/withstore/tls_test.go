@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
@@ -208,15 +209,10 @@ func TestStalledTLS(t *testing.T) {
 		if err != nil || resp.ProtoMajor != major {
 			t.Fatal(err)
 		}
-		for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		testenv.Eventually(t, fmt.Sprintf("HTTP/%d: the stalled reader is dropped", major), func() bool {
 			_, _, body := ask(t, "GET", "http://"+s.AdminAddr()+"/metrics", "")
-			if strings.Contains(body, "ozone_s3g_requests_in_flight 0") {
-				break
-			}
-			if time.Since(start) > time.Minute {
-				t.Fatalf("HTTP/%d: the stalled reader is still served", major)
-			}
-		}
+			return strings.Contains(body, "ozone_s3g_requests_in_flight 0")
+		})
 		if n, err := io.Copy(io.Discard, resp.Body); err == nil {
 			t.Errorf("HTTP/%d: %d bytes and a clean end", major, n)
 		}
