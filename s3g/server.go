@@ -107,13 +107,6 @@ func Handler(cfg Config, store storage.Store, log zerolog.Logger) (http.Handler,
 	return newGateway(cfg, store, newMetrics(prometheus.NewRegistry()), log)
 }
 
-// Running returns how many requests are in progress. One with a large body counts twice, because two
-// processors can share its work.
-func (s *Server) Running() int {
-	open, idle := s.front.Connections()
-	return open - idle + s.gateway.admission.Large()
-}
-
 // HTTPAddr returns the address of S3, "" without a listener.
 func (s *Server) HTTPAddr() string { return s.front.HTTPAddr() }
 

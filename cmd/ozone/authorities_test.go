@@ -74,3 +74,16 @@ func TestServerTrustsPrivateAuthorities(t *testing.T) {
 		}
 	}
 }
+
+// The image has no certificate files, so each program must contain the public authorities.
+func TestEveryProgramHasPublicAuthorities(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.ImportPath}} {{.Deps}}", "../...").Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("go list names no programs: %v", err)
+	}
+	for line := range strings.Lines(string(out)) {
+		if program, imports, _ := strings.Cut(line, " "); !strings.Contains(imports, "x509roots/fallback") {
+			t.Errorf("%s lacks the certificates of the public authorities", program)
+		}
+	}
+}

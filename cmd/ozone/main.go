@@ -11,8 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 
-	_ "golang.org/x/crypto/x509roots/fallback" // the image has no certificates
-
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/image"
 	"github.com/mini-ozone/mini-ozone/internal/cli/root"
 )

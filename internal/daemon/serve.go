@@ -49,7 +49,6 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 		return err
 	}
 	log.Info().Msg("started")
-	defer adaptSlots(svc)()
 	failure := wait(ctx, svc, c.Bool("ozone.security.enabled"), log)
 	log.Info().Msg("stopping")
 	stop()

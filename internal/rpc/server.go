@@ -225,9 +225,6 @@ func (s *Server) end() {
 	}
 }
 
-// Running returns how many calls are in progress.
-func (s *Server) Running() int { return int(s.running.Load()) }
-
 // waitIdle reports whether all calls have ended within Grace. New ones must be refused.
 func (s *Server) waitIdle() bool {
 	timeout := time.NewTimer(s.Grace)

@@ -68,9 +68,6 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 	return err
 }
 
-// Running returns how many S3 requests are in progress.
-func (c *Cluster) Running() int { return c.s3g.Running() }
-
 // Endpoint returns the URL of S3.
 func (c *Cluster) Endpoint() string {
 	if c.s3g.HTTPAddr() == "" {

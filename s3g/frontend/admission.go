@@ -208,9 +208,6 @@ func (a *Admission) queue(ctx context.Context, acquire func(context.Context) err
 	return nil
 }
 
-// Large returns how many requests with a large body are in progress.
-func (a *Admission) Large() int { return int(a.large.Load()) }
-
 // underPressure reports whether requests wait for memory. Slow senders of large bodies are
 // then disconnected sooner.
 func (a *Admission) underPressure() bool { return a.starved.Load() > 0 }
