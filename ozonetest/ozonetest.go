@@ -16,6 +16,7 @@ package ozonetest
 
 import (
 	"crypto/rand"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -23,35 +24,40 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
 // Cluster is a running store.
 type Cluster struct {
+	handle
 	cluster *standalone.Cluster
 }
 
+type handle = standalone.Handle
+
 // Option changes the cluster that Start starts.
-type Option func(testing.TB, *standalone.Options)
+type Option struct {
+	apply func(testing.TB, *standalone.Options)
+}
 
 // Datanodes sets the number of datanodes. The default is one. With three or more, objects have
 // three replicas unless Replication says otherwise.
 func Datanodes(n int) Option {
-	return func(_ testing.TB, o *standalone.Options) { o.Datanodes = n }
+	return Option{func(_ testing.TB, o *standalone.Options) { o.Datanodes = n }}
 }
 
 // Replication sets the number of replicas of each object: 1 or 3.
-func Replication(n int) Option {
-	return func(_ testing.TB, o *standalone.Options) { o.Replication = n }
-}
+func Replication(n int) Option { return Set("ozone.server.default.replication", strconv.Itoa(n)) }
 
-// Set sets a configuration key, such as "ozone.scm.block.size" to "1MB".
+// Set sets a configuration key, such as "ozone.scm.block.size" to "1MB". The test fails if the key is unknown or the
+// value is invalid. A setting without effect is reported in the log of the test.
 func Set(key, value string) Option {
-	return func(t testing.TB, o *standalone.Options) {
+	return Option{func(t testing.TB, o *standalone.Options) {
 		if err := o.Conf.Set(key, value, "ozonetest"); err != nil {
 			t.Fatal(err)
 		}
-	}
+	}}
 }
 
 // Secure starts the store in secure mode: requests must be signed by a user. Secret creates users.
@@ -59,24 +65,28 @@ func Secure() Option { return Set("ozone.security.enabled", "true") }
 
 // Log writes the logs of the servers to the log of the test.
 func Log() Option {
-	return func(t testing.TB, o *standalone.Options) {
-		o.Log = zerolog.New(zerolog.NewTestWriter(t))
-	}
+	return Option{func(t testing.TB, o *standalone.Options) { o.Log = zerolog.New(zerolog.NewTestWriter(t)) }}
 }
 
 // DataDir stores the data in dir, so that another Start can use it after Close. The default is a
 // temporary directory.
 func DataDir(dir string) Option {
-	return func(_ testing.TB, o *standalone.Options) { o.DataDir, o.Ephemeral = dir, false }
+	return Option{func(_ testing.TB, o *standalone.Options) { o.DataDir = dir }}
 }
 
 // Start starts a store, and closes it at the end of the test. If this fails, the test fails.
 func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
 	o := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), Log: zerolog.Nop()}
-	Set("mini.om.table.memtable.size", "4MB")(t, &o) // clearing the default 32 MB is half the work of a start
+	Set("mini.om.table.memtable.size", "4MB").apply(t, &o) // clearing the default 32 MB is half the work of a start
 	for _, option := range options {
-		option(t, &o)
+		option.apply(t, &o)
+	}
+	for _, warning := range o.Conf.WithoutEffect(standalone.WhyUnused) {
+		t.Log(warning)
+	}
+	if o.Conf.IsSet("mini.log.level") {
+		o.Log = o.Log.Level(daemon.LogLevel(o.Conf))
 	}
 	c, err := standalone.Start(t.Context(), o)
 	if err != nil {
@@ -87,7 +97,7 @@ func Start(t testing.TB, options ...Option) *Cluster {
 			t.Errorf("ozonetest: close: %v", err)
 		}
 	})
-	return &Cluster{cluster: c}
+	return &Cluster{handle: c.Handle(), cluster: c}
 }
 
 // Endpoint returns the URL for S3 clients, such as http://127.0.0.1:41234. They must use
@@ -104,7 +114,7 @@ func (c *Cluster) Client() *client.Client { return c.cluster.Client() }
 // only once for each user, and only in secure mode.
 func (c *Cluster) Secret(t testing.TB, user string) string {
 	t.Helper()
-	secret, err := c.Client().NewSecret(t.Context(), user)
+	secret, err := c.cluster.Client().NewSecret(t.Context(), user)
 	if err != nil {
 		t.Fatalf("ozonetest: %v", err)
 	}
@@ -119,10 +129,11 @@ func (c *Cluster) Close() error { return c.cluster.Close() }
 func (c *Cluster) Fork(t testing.TB, bucket string) string {
 	t.Helper()
 	name := "fork-" + strings.ToLower(rand.Text())
-	source, err := c.Client().GetBucket(t.Context(), client.S3Bucket(bucket), "")
+	source, err := c.cluster.Client().GetBucket(t.Context(), client.S3Bucket(bucket), "")
 	if err == nil {
 		o := client.CreateBucketOptions{Volume: source.Volume, Bucket: name, Owner: source.Owner, S3: true}
-		_, err = c.Client().ForkBucket(t.Context(), client.S3Bucket(bucket), client.ForkOptions{CreateBucketOptions: o})
+		_, err = c.cluster.Client().ForkBucket(t.Context(), client.S3Bucket(bucket),
+			client.ForkOptions{CreateBucketOptions: o})
 	}
 	if err != nil {
 		t.Fatalf("ozonetest: %v", err)

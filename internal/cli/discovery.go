@@ -94,3 +94,16 @@ func ForPeople(address string) string {
 	}
 	return scheme + net.JoinHostPort("localhost", port)
 }
+
+// Listeners describes the URLs or addresses on which a server listens, without empty and repeated ones.
+func Listeners(addresses ...string) string {
+	var described []string
+	for _, address := range slices.Compact(addresses) {
+		if local := ForPeople(address); local != address {
+			described = append(described, local+" (listens on all interfaces)")
+		} else if address != "" {
+			described = append(described, address)
+		}
+	}
+	return strings.Join(described, " ")
+}

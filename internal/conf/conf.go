@@ -4,10 +4,13 @@
 // Later sources override earlier ones:
 //
 //  1. the defaults in the table of settings (settings.go);
-//  2. ozone-site.xml, a Hadoop configuration file, from --conf or OZONE_CONF_DIR;
-//  3. environment variables OZONE-SITE.XML_key=value, as in Ozone's docker-config files,
+//  2. the defaults of a way to start, such as port 9000 of "ozone server" (SetDefaults);
+//  3. MinIO's variables, for "ozone server";
+//  4. ozone-site.xml, a Hadoop configuration file, from --conf or OZONE_CONF_DIR;
+//  5. environment variables OZONE-SITE.XML_key=value, as in Ozone's docker-config files,
 //     and a few with other names, such as OZONE_ADMIN_KEY_FILE;
-//  4. -D key=value.
+//  6. -D key=value;
+//  7. flags such as --address.
 //
 // A value may refer to others: ${other.key}, ${env.NAME}, ${env.NAME:-fallback}.
 // Load checks every value and returns an error that names the key, the value and the source.
@@ -64,6 +67,20 @@ func (c *Config) Set(key, value, source string) error {
 			c.set[k.Name] = old
 		}
 		return err
+	}
+	return nil
+}
+
+// SetDefaults replaces defaults of the table. Keys that are set, or that got a default from an earlier call, keep their
+// values. The errors are those of Set.
+func (c *Config) SetDefaults(defaults map[string]string) error {
+	for key, value := range defaults {
+		if _, has := c.set[key]; has {
+			continue
+		}
+		if err := c.Set(key, value, SourceDefault); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -19,13 +19,17 @@ const referencePage = "../../docs/configuration.md"
 
 const referenceHead = `# Configuration
 
-Keys have the same names as in Apache Ozone. Keys that Ozone does not have begin with ` + "`mini.`" + `. You can set them in three ways. If a key is set in several, the first of these wins:
+Keys have the same names as in Apache Ozone. Keys that Ozone does not have begin with ` + "`mini.`" + `. If a key is set in several ways, the first of these wins:
 
-1. an argument of any program: ` + "`-D ozone.om.address=om.example.com`" + `
-2. an environment variable: ` + "`OZONE-SITE.XML_ozone.om.address=om.example.com`" + `
-3. ` + "`ozone-site.xml`" + ` in the directory ` + "`OZONE_CONF_DIR`" + `, or the file given with ` + "`--conf`" + `. ` + "`ozone genconf DIR`" + ` writes a template
+1. a flag, such as ` + "`--address`" + `
+2. an argument of any program: ` + "`-D ozone.om.address=om.example.com`" + `
+3. an environment variable: ` + "`OZONE-SITE.XML_ozone.om.address=om.example.com`" + `
+4. ` + "`ozone-site.xml`" + ` in the directory ` + "`OZONE_CONF_DIR`" + `, or the file given with ` + "`--conf`" + `. ` + "`ozone genconf DIR`" + ` writes a template
+5. [MinIO's variables](minio.md#environment-variables), for ` + "`ozone server`" + `
 
-` + "`ozone getconf`" + `, with the arguments and variables of a server, shows its values and where they come from. Servers read the configuration when they start, refuse invalid values, and warn about unknown keys.
+The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` + "`ozone local run`" + ` listen on 127.0.0.1 and log less, but ` + "`ozone server`" + ` has secure mode, and S3 at port 9000 of all interfaces.
+
+` + "`ozone getconf`" + `, with the arguments and variables of a server, shows its values and where they come from. Servers read the configuration when they start, refuse invalid values, and warn about keys that are unknown or have no effect.
 
 Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas.
 
@@ -44,8 +48,6 @@ The [unstable settings](#unstable-settings) at the end are for tuning and tests.
 | use [HTTPS](https.md) | ` + "`mini.s3g.tls.cert.file` and `mini.s3g.tls.key.file`" + ` |
 | accept host names such as bucket1.s3.example.com | ` + "`ozone.s3g.domain.name=s3.example.com`" + ` |
 | use a [reverse proxy](proxies.md) | ` + "`mini.s3g.proxies.trusted`" + ` |
-
-` + "`ozone server` also has [MinIO's arguments and variables](minio.md#environment-variables)" + ` for most of these.
 `
 
 // sections are the sections of the page with the prefixes of their keys. A key is in the first section

@@ -7,6 +7,8 @@ import (
 
 	"github.com/rs/zerolog"
 	"golang.org/x/term"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
 // timeFormat is RFC 3339 with milliseconds. Times are always in UTC, so that the logs of several
@@ -19,6 +21,12 @@ func NewLogger(w io.Writer, program string, level zerolog.Level) zerolog.Logger 
 		w = zerolog.ConsoleWriter{Out: w, TimeFormat: "15:04:05.000"}
 	}
 	return zerolog.New(w).Level(level).Hook(stamp{}).With().Str("program", program).Logger()
+}
+
+// LogLevel returns the value of mini.log.level.
+func LogLevel(c *conf.Config) zerolog.Level {
+	level, _ := zerolog.ParseLevel(c.String("mini.log.level")) // conf has checked the name
+	return level
 }
 
 // IsTerminal reports whether w is a terminal.

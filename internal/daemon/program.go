@@ -4,7 +4,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -78,13 +77,11 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 		}
 		return ExitOK
 	}
-	opts.level = cmp.Or(opts.level, c.String("mini.log.level"))
-	level, err := zerolog.ParseLevel(opts.level)
-	if err != nil || opts.level == "" {
+	if opts.level != "" && c.Set("mini.log.level", opts.level, "command line --log-level") != nil {
 		fmt.Fprintf(errout, "%s: %q is not a log level\n", p.Name, opts.level)
 		return ExitUsage
 	}
-	log := NewLogger(errout, p.Name, level)
+	log := NewLogger(errout, p.Name, LogLevel(c))
 	if err := p.serve(ctx, c, log); err != nil {
 		log.Error().Err(ExplainPermission(err)).Msg("ended")
 		return ExitFailure
@@ -106,7 +103,7 @@ func (p Program) probe(ctx context.Context, c *conf.Config) error {
 }
 
 func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) error {
-	for _, w := range c.Warnings() {
+	for _, w := range append(c.Warnings(), c.WithoutEffect(nil)...) {
 		log.Warn().Msg(w)
 	}
 	v := version.Get()

@@ -22,6 +22,7 @@ import (
 // Store is a running store.
 type Store struct {
 	OM       string `json:"om"`                 // its address, as host:port
+	S3       string `json:"s3,omitempty"`       // the URL of S3
 	AdminKey string `json:"adminKey,omitempty"` // path of its admin key; "" in open mode
 	Data     string `json:"data"`               // its data folder
 	// EncryptionKeys is the path of the keys of server-side encryption; "" if its settings have them.

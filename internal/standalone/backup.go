@@ -1,8 +1,6 @@
 package standalone
 
 import (
-	"net"
-
 	"github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -16,9 +14,6 @@ func (c *Cluster) startBackup(settings *conf.Config, gateway s3g.Config) (*backu
 	keys, err := backup.EncryptionKeys(settings)
 	if err != nil {
 		return nil, err
-	}
-	if !settings.IsSet("mini.backup.address") {
-		cfg.Address = net.JoinHostPort(c.opts.Host, "0")
 	}
 	cfg.AdminKey, cfg.OMAddresses = gateway.AdminKey, []string{c.OMAddress()}
 	store := backup.Store{Client: c.client, OMs: backup.Sources([]client.Submitter{c.om}), EncryptionKeys: keys}

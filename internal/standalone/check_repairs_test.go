@@ -15,7 +15,7 @@ import (
 // startWithVictim starts a store that repairs at once. Each datanode gets one log, for the object "victim".
 func startWithVictim(t *testing.T, datanodes int, scheme string, body []byte) (c *Cluster, logs []string) {
 	t.Helper()
-	c = start(t, Options{DataDir: t.TempDir(), Datanodes: datanodes, Replication: datanodes, Conf: set(t, map[string]string{
+	c = start(t, Options{DataDir: t.TempDir(), Datanodes: datanodes, Conf: set(t, map[string]string{
 		"mini.om.encoding.default": scheme, "mini.om.replication.settle": "0s",
 		"hdds.scm.replication.thread.interval": "200ms",
 	})})

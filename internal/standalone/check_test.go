@@ -115,7 +115,7 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 			t.Run(name+", "+scheme, func(t *testing.T) {
 				t.Parallel()
 				dir, body := t.TempDir(), randomBody(1, 2<<20+77)
-				c := start(t, Options{DataDir: dir, Datanodes: 3, Replication: 3, Conf: set(t, map[string]string{
+				c := start(t, Options{DataDir: dir, Datanodes: 3, Conf: set(t, map[string]string{
 					"mini.om.encoding.default": scheme, "mini.om.replication.settle": "0s",
 					"hdds.scm.replication.thread.interval": "200ms",
 				})})
@@ -268,7 +268,7 @@ func TestCheckRaisesNoFalseAlarm(t *testing.T) {
 		"ozone.om.open.key.expire.threshold": "2s", "ozone.om.block.deleting.grace": "1ms",
 		"ozone.block.deleting.service.interval": "100ms", "ozone.scm.block.size": "1MB", "ozone.scm.container.size": "4MB",
 	})
-	c, off := start(t, Options{DataDir: t.TempDir(), Datanodes: 4, Replication: 3, Conf: set(t, settings)}), time.Duration(0)
+	c, off := start(t, Options{DataDir: t.TempDir(), Datanodes: 4, Conf: set(t, settings)}), time.Duration(0)
 	bucket := openBucket(t, c)
 	if _, err := c.Client().SetBucket(t.Context(), bucket, client.BucketChange{UndoWindow: &off}, ""); err != nil {
 		t.Fatal(err)

@@ -5,7 +5,7 @@
 // The gateway's client calls om and the datanodes directly, and the datanodes call om. om
 // also listens for the command line, and the datanodes listen on free ports, because `ozone
 // sh key put` writes to them. Because the store is open by default, everything listens on the
-// loopback interface unless Options.Host is set.
+// loopback interface unless the settings name another one.
 //
 // # Data directory
 //
@@ -36,7 +36,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
@@ -47,6 +46,7 @@ import (
 // Cluster is a running cluster.
 type Cluster struct {
 	opts   Options
+	host   string // the IP address on which om listens
 	parts  daemon.Closers
 	om     metadata
 	nodes  *nodes
@@ -78,6 +78,9 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 }
 
 func (c *Cluster) start(ctx context.Context) error {
+	if err := c.setDefaults(); err != nil {
+		return err
+	}
 	start := c.startInFolder
 	if c.several() {
 		start = c.startOnDisks
@@ -128,7 +131,7 @@ func (c *Cluster) announce(adminKey []byte) {
 	if len(c.opts.Announce) == 0 {
 		return
 	}
-	store := discovery.Store{OM: c.OMAddress(), AdminKey: c.AdminKeyFile(), Data: c.DataDir(),
+	store := discovery.Store{OM: c.OMAddress(), S3: c.Endpoint(), AdminKey: c.AdminKeyFile(), Data: c.DataDir(),
 		AdminKeyChecksum: discovery.KeyChecksum(adminKey)}
 	if !c.sseKeyConfigured() {
 		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
@@ -148,25 +151,6 @@ func (c *Cluster) announce(adminKey []byte) {
 
 // startTimeout is how long the servers may take to find each other.
 const startTimeout = time.Minute
-
-// settings returns the user's settings. The values in must override them, and the values in may serve as defaults.
-func (c *Cluster) settings(must, may map[string]string) (*conf.Config, error) {
-	s := c.opts.Conf.Clone()
-	if key := c.AdminKeyFile(); key != "" && must["ozone.admin.key.file"] == "" {
-		must["ozone.admin.key.file"] = key
-	}
-	for key, value := range may {
-		if _, set := must[key]; !set && !s.IsSet(key) {
-			must[key] = value
-		}
-	}
-	for key, value := range must {
-		if err := s.Set(key, value, "local"); err != nil {
-			return nil, err
-		}
-	}
-	return s, nil
-}
 
 func (c *Cluster) log(server string) zerolog.Logger {
 	return c.opts.Log.With().Str("server", server).Logger()
@@ -194,7 +178,7 @@ func (c *Cluster) Folders() []string {
 func (c *Cluster) Datanodes() int { return len(c.nodes.all()) }
 
 // Replication returns the replication of new buckets.
-func (c *Cluster) Replication() int { return c.opts.Replication }
+func (c *Cluster) Replication() int { return c.opts.Conf.Int(replicationKey) }
 
 // Secure reports whether ozone.security.enabled is set.
 func (c *Cluster) Secure() bool { return c.opts.Conf.Bool("ozone.security.enabled") }

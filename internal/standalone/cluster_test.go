@@ -148,8 +148,7 @@ func TestBadOptions(t *testing.T) {
 		"no directory":                 {},
 		"no datanodes":                 {Ephemeral: true, Datanodes: -1},
 		"too many datanodes":           {Ephemeral: true, Datanodes: 21},
-		"replication two":              {Ephemeral: true, Datanodes: 3, Replication: 2},
-		"more replicas than datanodes": {Ephemeral: true, Datanodes: 2, Replication: 3},
+		"more replicas than datanodes": {Ephemeral: true, Datanodes: 2, Conf: set(t, map[string]string{"ozone.replication": "3"})},
 	} {
 		if c, err := Start(t.Context(), o); err == nil {
 			t.Errorf("%s: no error", name)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,19 +21,12 @@ import (
 
 // openDatanode starts datanode number i of a folder, counted from 1. name is for logs and metrics.
 func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, readOnly bool,
-	may map[string]string) (*datanode.Server, error) {
-	must := map[string]string{
-		"hdds.datanode.dir":          filepath.Join(dir, datanodeName(i)),
-		"hdds.datanode.hostname":     c.opts.Host,
-		"hdds.datanode.http-address": "",
-		"ozone.admin.key.file":       c.adminKeyIn(dir),
-	}
+	own map[string]string) (*datanode.Server, error) {
+	own["hdds.datanode.dir"], own["hdds.datanode.http-address"] = filepath.Join(dir, datanodeName(i)), ""
 	if c.opts.Ephemeral {
-		must["mini.datanode.om.backup.interval"] = "0s"
+		own["mini.datanode.om.backup.interval"] = "0s"
 	}
-	// Check the disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
-	may["hdds.datanode.periodic.disk.check.interval.minutes"] = "1440"
-	settings, err := c.settings(must, may)
+	settings, err := c.settings(dir, own)
 	if err != nil {
 		return nil, err
 	}
@@ -42,8 +34,8 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, rea
 	if err != nil {
 		return nil, err
 	}
-	cfg.Dirs = []string{must["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
-	cfg.Address, cfg.ReadOnly = net.JoinHostPort(c.opts.Host, "0"), readOnly
+	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
+	cfg.Address, cfg.ReadOnly = c.freePort(), readOnly
 	cfg.Leader, cfg.Nodes, cfg.RunMemory = c.om, c.nodes, cfg.RunMemory/int64(len(c.Folders()))
 	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
 	if err == nil {

@@ -1,8 +1,7 @@
 package standalone
 
 import (
-	"net"
-	"strconv"
+	"cmp"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -15,22 +14,7 @@ func (c *Cluster) gatewaySettings(dir string) (*conf.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	must := map[string]string{"ozone.s3g.http-address": net.JoinHostPort(c.opts.Host, strconv.Itoa(c.opts.S3Port))}
-	if c.opts.S3Address != "" {
-		must = map[string]string{"ozone.s3g.http-address": c.opts.S3Address,
-			"mini.s3g.console.address": c.opts.ConsoleAddress}
-		if c.opts.Conf.String("mini.s3g.tls.cert.file") != "" {
-			must["ozone.s3g.http-address"], must["ozone.s3g.https-address"] = "", c.opts.S3Address
-		}
-	}
-	if c.Secure() {
-		must["ozone.admin.key.file"] = c.adminKeyIn(dir)
-	}
-	return c.settings(must, map[string]string{
-		"ozone.s3g.webadmin.http-address": net.JoinHostPort(c.opts.Host, "0"),
-		"ozone.s3g.https-address":         net.JoinHostPort(c.opts.Host, "9879"),
-		"ozone.s3g.sse.key.file":          keyFile,
-	})
+	return c.settings(dir, map[string]string{"ozone.s3g.sse.key.file": keyFile})
 }
 
 // gatewayConfig reads the gateway's keys from any disk.
@@ -68,12 +52,15 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 	return err
 }
 
-// Endpoint returns the URL of S3.
-func (c *Cluster) Endpoint() string {
-	if c.s3g.HTTPAddr() == "" {
-		return "https://" + c.s3g.HTTPSAddr()
+// Endpoint returns the URL of S3: the one without TLS, if there are two.
+func (c *Cluster) Endpoint() string { return cmp.Or(pages(c.s3g.HTTPAddr()), c.TLSEndpoint()) }
+
+// TLSEndpoint returns the URL of S3 over TLS, or "" without a certificate.
+func (c *Cluster) TLSEndpoint() string {
+	if c.s3g.HTTPSAddr() == "" {
+		return ""
 	}
-	return "http://" + c.s3g.HTTPAddr()
+	return "https://" + c.s3g.HTTPSAddr()
 }
 
 // Console returns the URL of the web console, or "" if it is off.

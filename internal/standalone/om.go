@@ -1,10 +1,7 @@
 package standalone
 
 import (
-	"maps"
-	"net"
 	"path/filepath"
-	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -24,23 +21,15 @@ type metadata struct {
 	metrics    prometheus.Gatherer
 }
 
-// omSettings returns the settings of the only om, with its files in dir.
-func (c *Cluster) omSettings(dir string, port int, must, may map[string]string) (*conf.Config, error) {
-	maps.Copy(must, map[string]string{
-		"ozone.om.db.dirs":                 dir,
-		"ozone.om.service.ids":             "", // one om, even if a configuration file has several
-		"ozone.om.internal.service.id":     "",
-		"mini.om.recovery.adopt":           "true",
-		"ozone.om.address":                 net.JoinHostPort(c.opts.Host, strconv.Itoa(port)),
-		"ozone.server.default.replication": strconv.Itoa(c.opts.Replication),
-	})
-	may["ozone.om.http-address"] = net.JoinHostPort(c.opts.Host, "0")
-	return c.settings(must, may)
+// omSettings returns the settings of the only om, with its database in dir and its key files in keysDir.
+func (c *Cluster) omSettings(dir, keysDir string, own map[string]string) (*conf.Config, error) {
+	own["ozone.om.db.dirs"] = dir
+	own["ozone.om.service.ids"], own["ozone.om.internal.service.id"] = "", ""
+	return c.settings(keysDir, own)
 }
 
 func (c *Cluster) startOM() error {
-	settings, err := c.omSettings(filepath.Join(c.opts.DataDir, "om"), c.opts.OMPort,
-		map[string]string{}, map[string]string{})
+	settings, err := c.omSettings(filepath.Join(c.opts.DataDir, "om"), c.opts.DataDir, map[string]string{})
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"strconv"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
@@ -28,7 +27,7 @@ func (s *diskStore) startOM(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(c.opts.Host, strconv.Itoa(c.opts.OMPort)))
+	listener, err := net.Listen("tcp", cmp.Or(c.opts.Conf.String(omAddressKey), c.freePort()))
 	if err != nil {
 		return err
 	}

@@ -156,12 +156,14 @@ func (p *omProcess) command(place tablesPlace) (*exec.Cmd, error) {
 	} else if place.disk.ID() != "" {
 		keys = place.disk
 	}
-	settings, err := p.c.omSettings(place.dir, 0, map[string]string{"ozone.admin.key.file": p.c.adminKeyIn(keys.Path)},
-		map[string]string{
-			"ozone.om.s3.secret.key.file": filepath.Join(keys.Path, disks.SecretKey),
-			"mini.om.encoding.default":    p.c.scheme(),
-			"mini.log.level":              "error",
-		})
+	settings, err := p.c.omSettings(place.dir, keys.Path, map[string]string{
+		"ozone.om.s3.secret.key.file": filepath.Join(keys.Path, disks.SecretKey),
+		"mini.om.encoding.default":    p.c.scheme(),
+		"mini.log.level":              "error",
+	})
+	if err == nil { // this process listens at the configured address, and passes the requests on
+		err = settings.Set(omAddressKey, p.c.freePort(), "local")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -38,21 +38,11 @@ type Options struct {
 	Ephemeral bool
 	// Datanodes is the number of datanodes, 1 to 20; 0 is 1.
 	Datanodes int
-	// Replication of new buckets, 1 or 3. The default is 3 with DataDirs or at least three datanodes, and otherwise 1.
-	Replication int
-	// S3Port and OMPort are the ports of S3 and of om; 0 picks a free one.
-	S3Port, OMPort int
-	// Host is the interface to listen on; "" is 127.0.0.1.
-	Host string
-	// S3Address replaces Host and S3Port for S3. With a certificate in Conf, S3 uses TLS there.
-	S3Address string
-	// ConsoleAddress is another address of the S3 gateway, for browsers; "" is none.
-	ConsoleAddress string
 	// Announce lists folders for the announcement to the command line, see discovery.Announce; nil: none.
 	Announce []string
 	// Prepare is called once the store is usable and before S3 clients can connect.
 	Prepare func(context.Context, *client.Client) error
-	// Conf holds further settings, which the fields above override. nil: defaults.
+	// Conf holds the settings; nil: none. By default, all servers listen on free ports of 127.0.0.1.
 	Conf *conf.Config
 	// Log receives the log of all servers; the zero value discards it.
 	Log zerolog.Logger
@@ -67,8 +57,7 @@ type Options struct {
 // complete sets defaults and checks the options.
 func (o Options) complete() (Options, error) {
 	o.Datanodes = cmp.Or(o.Datanodes, 1)
-	o.Host = cmp.Or(o.Host, "127.0.0.1")
-	o.Conf = cmp.Or(o.Conf, conf.Default())
+	o.Conf = cmp.Or(o.Conf, conf.Default()).Clone()
 	if len(o.DataDirs) > 0 {
 		return o.completeForDisks()
 	}
@@ -88,16 +77,6 @@ func (o Options) complete() (Options, error) {
 		}
 		o.DataDir = dir
 	}
-	if o.Replication == 0 {
-		o.Replication = 1
-		if o.Datanodes >= 3 {
-			o.Replication = 3
-		}
-	}
-	if (o.Replication != 1 && o.Replication != 3) || o.Replication > o.Datanodes {
-		return o, fmt.Errorf("replication %d over %d datanodes: want 1, or 3 with three datanodes or more",
-			o.Replication, o.Datanodes)
-	}
 	return o, nil
 }
 
@@ -114,9 +93,6 @@ func (o Options) completeForDisks() (_ Options, err error) {
 	}
 	if o.TablesDir != "" {
 		o.TablesDir, err = filepath.Abs(o.TablesDir)
-	}
-	if o.Replication = cmp.Or(o.Replication, 3); o.Replication != 1 && o.Replication != 3 {
-		return o, fmt.Errorf("replication %d: want 1 or 3", o.Replication)
 	}
 	return o, err
 }

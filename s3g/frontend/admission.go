@@ -45,7 +45,6 @@ type Admission struct {
 	limit   int64        // the largest value of waiting
 	waiting atomic.Int64 // requests that wait for a slot or for memory
 	starved atomic.Int64 // requests that wait for memory
-	large   atomic.Int64 // requests that have memory for a large body
 
 	linger *linger
 	stall  time.Duration
@@ -130,7 +129,6 @@ func (t *Ticket) Release() {
 	t.releaseSlot()
 	if t.memory > 0 {
 		t.a.streams.Release(t.memory)
-		t.a.large.Add(-1)
 		t.memory = 0
 	}
 }
@@ -157,7 +155,6 @@ func (t *Ticket) tryMemory(n int64) bool {
 
 func (t *Ticket) hasMemory() {
 	t.memory = streamBytes()
-	t.a.large.Add(1)
 }
 
 func (t *Ticket) acquireMemory(ctx context.Context, n int64) error {

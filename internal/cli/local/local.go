@@ -2,17 +2,16 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
@@ -30,14 +29,8 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		newLocalRunCommand(s), newOMCommand(s))
 }
 
-type localOptions struct {
-	standalone.Options
-	logLevel string
-	given    func(flag string) bool // whether the flag is on the command line
-}
-
 func newLocalRunCommand(s *cli.Session) *cobra.Command {
-	o := localOptions{Options: standalone.Options{DataDir: defaultDataDir(s.Home)}}
+	o := standalone.Options{DataDir: defaultDataDir(s.Home)}
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run the metadata server, datanodes and the S3 gateway in this process",
@@ -58,11 +51,11 @@ listens only on this machine, unless --host is given. With
 
 it is secure: requests must be signed with a secret from "ozone s3 getsecret".`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if o.given = cmd.Flags().Changed; o.given("om") {
+			if cmd.Flags().Changed("om") {
 				return cli.Usagef(
 					"ozone local run does not use --om; --host and --om-port say where the metadata server listens")
 			}
-			return runLocal(cmd.Context(), s, o)
+			return runLocal(cmd.Context(), s, o, cmd.Flags())
 		},
 	}
 	f := cmd.Flags()
@@ -71,13 +64,13 @@ it is secure: requests must be signed with a secret from "ozone s3 getsecret".`,
 		"data directory, `DIR`, or several on different disks, as in /disk{1...4}")
 	f.BoolVar(&o.Ephemeral, "ephemeral", false, "store the data in a temporary directory, which is removed at the end")
 	f.IntVar(&o.Datanodes, "datanodes", 1, "number of datanodes, `N`")
-	f.IntVar(&o.Replication, "replication", 0,
+	f.Int("replication", 0,
 		"copies of each block, `1|3` (default: 3 with three or more datanodes, else 1)")
-	f.IntVar(&o.S3Port, "s3g-port", 9878, "`port` of the S3 endpoint; 0 picks one")
-	f.IntVar(&o.OMPort, "om-port", 9862,
+	f.Int("s3g-port", 9878, "`port` of the S3 endpoint; 0 picks one")
+	f.Int("om-port", 9862,
 		"`port` of the metadata server, where the other commands find the cluster; 0 picks one")
-	f.StringVar(&o.Host, "host", "127.0.0.1", "`address` to listen on; 0.0.0.0 lets other machines in")
-	f.StringVar(&o.logLevel, "log-level", "error",
+	f.String("host", "127.0.0.1", "`address` to listen on; 0.0.0.0 lets other machines in")
+	f.String("log-level", "error",
 		"least severe `level` to log on standard error: debug, info, warn or error")
 	return cmd
 }
@@ -90,7 +83,10 @@ func defaultDataDir(home string) string {
 	return filepath.Join(home, ".ozone", "local")
 }
 
-func runLocal(ctx context.Context, s *cli.Session, o localOptions) error {
+func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *pflag.FlagSet) error {
+	if o.Ephemeral && !flags.Changed("data-dir") {
+		o.DataDir = "" // the system's temporary directory
+	}
 	if o.DataDir == "" && !o.Ephemeral {
 		return cli.Usagef("--data-dir is required: there is no home directory")
 	}
@@ -98,20 +94,21 @@ func runLocal(ctx context.Context, s *cli.Session, o localOptions) error {
 	if err != nil {
 		return err
 	}
-	o.complete(c)
+	if err := configure(c, flags); err != nil {
+		return err
+	}
+	for _, warning := range c.WithoutEffect(standalone.WhyUnused) {
+		fmt.Fprintln(s.Err, "Warning:", warning)
+	}
 	if dirs := cli.ExpandFolders(o.DataDir); len(dirs) > 1 {
 		o.DataDirs, o.OM = dirs, OMProcess(s)
 	}
-	level, err := zerolog.ParseLevel(o.logLevel)
-	if err != nil || o.logLevel == "" {
-		return cli.Usagef("invalid value %q for --log-level; use debug, info, warn or error", o.logLevel)
-	}
-	o.Conf, o.Log, o.Announce = c, daemon.NewLogger(cli.Raw(s.Err), "ozone", level), s.Running
+	o.Conf, o.Log, o.Announce = c, daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c)), s.Running
 	return daemon.Serve(ctx, "ozone", c, o.Log,
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
 			o.Traces = traces
 			began := time.Now()
-			cluster, err := standalone.Start(ctx, o.Options)
+			cluster, err := standalone.Start(ctx, o)
 			if err != nil {
 				return nil, cli.StartError(err, "--s3g-port and --om-port choose other ports, 0 picks free ones",
 					"--data-dir names another, --ephemeral uses a temporary one")
@@ -133,35 +130,36 @@ func (s service) Close() error {
 	return s.Cluster.Close()
 }
 
-// complete applies -D to the options that also have a flag, unless the flag is given. It
-// ignores configuration files, which are meant for other clusters.
-func (o *localOptions) complete(c *conf.Config) {
-	if o.Ephemeral && !o.given("data-dir") {
-		o.DataDir = "" // the system's temporary directory
+// configure adds the defaults of the command, and sets the keys for which flags are given.
+func configure(c *conf.Config, flags *pflag.FlagSet) error {
+	const s3, om = "ozone.s3g.http-address", cli.OMAddressKey
+	byDefault := func(flag string) string { return flags.Lookup(flag).DefValue }
+	if err := c.SetDefaults(map[string]string{
+		s3:               net.JoinHostPort(byDefault("host"), byDefault("s3g-port")),
+		om:               net.JoinHostPort(byDefault("host"), byDefault("om-port")),
+		"mini.log.level": byDefault("log-level"),
+	}); err != nil {
+		return err
 	}
-	set := func(flag, key string) bool {
-		return !o.given(flag) && strings.HasPrefix(c.Source(key), "command line")
+	for _, f := range []struct{ flag, key string }{
+		{"s3g-port", s3}, {"om-port", om}, {"host", s3}, {"host", om},
+		{"replication", "ozone.server.default.replication"}, {"log-level", "mini.log.level"},
+	} {
+		if !flags.Changed(f.flag) {
+			continue
+		}
+		value := flags.Lookup(f.flag).Value.String()
+		if f.key == s3 || f.key == om { // the flag replaces one half of the address
+			host, port, _ := net.SplitHostPort(cmp.Or(c.String(f.key), "127.0.0.1:0")) // conf has checked the address
+			if f.flag == "host" {
+				value = net.JoinHostPort(cmp.Or(value, host), port)
+			} else {
+				value = net.JoinHostPort(host, value)
+			}
+		}
+		if err := c.Set(f.key, value, "command line --"+f.flag); err != nil {
+			return cli.Usagef("%v", err)
+		}
 	}
-	if key := "ozone.server.default.replication"; set("replication", key) {
-		o.Replication = c.Int(key)
-	}
-	if key := "ozone.s3g.http-address"; set("s3g-port", key) {
-		o.S3Port = portOf(c.String(key))
-	}
-	if key := "mini.log.level"; set("log-level", key) {
-		o.logLevel = c.String(key)
-	}
-	if set("om-port", cli.OMAddressKey) {
-		o.OMPort = portOf(c.String(cli.OMAddressKey))
-	}
-}
-
-// portOf returns the port of an address that conf has checked, or 0 if it has none.
-func portOf(address string) int {
-	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return 0
-	}
-	n, _ := strconv.Atoi(port)
-	return n
+	return nil
 }

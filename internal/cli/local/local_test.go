@@ -1,74 +1,36 @@
 package local
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
-// TestLocalDefines checks that -D replaces the default of a flag, and that the flag overrides -D.
-func TestLocalDefines(t *testing.T) {
-	c, err := conf.Load(conf.Options{
-		Defines: []string{"ozone.replication=1", "ozone.s3g.http-address=0.0.0.0:77", "ozone.om.address=om:78"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, test := range []struct {
-		given                    string
-		replication, s3g, omPort int
-	}{
-		{"", 1, 77, 78},
-		{"replication", 3, 77, 78},
-		{"s3g-port", 1, 9878, 78},
-		{"om-port", 1, 77, 9862},
+// Flags override settings, which override the defaults of the command.
+func TestPrecedence(t *testing.T) {
+	const defines = "ozone.replication=1 ozone.s3g.http-address=0.0.0.0:77 ozone.om.address=om:78 mini.log.level=info"
+	for _, test := range []struct{ defines, flags, want string }{
+		{"", "", "127.0.0.1:9878 127.0.0.1:9862 error 3"},
+		{"", "--host ::1 --om-port 0", "[::1]:9878 [::1]:0 error 3"},
+		{defines, "", "0.0.0.0:77 om:78 info 1"},
+		{defines, "--s3g-port 5 --log-level warn", "0.0.0.0:5 om:78 warn 1"},
+		{defines, "--host h --replication 3", "h:77 h:78 info 3"},
 	} {
-		o := localOptions{
-			Options: standalone.Options{Replication: 3, S3Port: 9878, OMPort: 9862},
-			given:   func(flag string) bool { return flag == test.given },
+		c, err := conf.Load(conf.Options{Defines: strings.Fields(test.defines)})
+		flags := newLocalRunCommand(&cli.Session{}).Flags()
+		if err := errors.Join(err, flags.Parse(strings.Fields(test.flags)), configure(c, flags)); err != nil {
+			t.Fatal(err)
 		}
-		o.complete(c)
-		if o.Replication != test.replication || o.S3Port != test.s3g || o.OMPort != test.omPort {
-			t.Errorf("with --%s: replication %d, ports %d and %d", test.given, o.Replication, o.S3Port, o.OMPort)
-		}
-	}
-}
-
-func TestLocalLogLevel(t *testing.T) {
-	c, err := conf.Load(conf.Options{Defines: []string{"mini.log.level=info"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for given, want := range map[string]string{"": "info", "log-level": "error"} {
-		o := localOptions{logLevel: "error", given: func(flag string) bool { return flag == given }}
-		if o.complete(c); o.logLevel != want {
-			t.Errorf("with --%s: %s", given, o.logLevel)
-		}
-	}
-}
-
-func TestLocalIgnoresOtherClusters(t *testing.T) {
-	c, err := conf.Load(conf.Options{Environ: []string{"OZONE-SITE.XML_ozone.om.address=om:78"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	o := localOptions{Options: standalone.Options{OMPort: 9862}, given: func(string) bool { return false }}
-	if o.complete(c); o.OMPort != 9862 {
-		t.Errorf("om's port is %d, from the environment", o.OMPort)
-	}
-}
-
-func TestEphemeralDirectory(t *testing.T) {
-	for _, test := range []struct {
-		ephemeral, given bool
-		want             string
-	}{{false, false, "/d"}, {false, true, "/d"}, {true, false, ""}, {true, true, "/d"}} {
-		o := localOptions{Options: standalone.Options{DataDir: "/d", Ephemeral: test.ephemeral}, given: func(string) bool { return test.given }}
-		if o.complete(conf.Default()); o.DataDir != test.want {
-			t.Errorf("%+v: %q", test, o.DataDir)
+		got := fmt.Sprintf("%s %s %s %d", c.String("ozone.s3g.http-address"), c.String("ozone.om.address"),
+			c.String("mini.log.level"), c.Int("ozone.replication"))
+		if got != test.want {
+			t.Errorf("%q with %q gives %s, want %s", test.flags, test.defines, got, test.want)
 		}
 	}
 }

@@ -21,15 +21,15 @@ func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, took time.Du
 
   S3 endpoint   %s
   om            %s
-`, took.Seconds(), endpoint, om)
+`, took.Seconds(), cli.Listeners(c.Endpoint(), c.TLSEndpoint()), cli.Listeners(c.OMAddress()))
 	if console := c.Console(); console != "" {
-		fmt.Fprintf(w, "  web console   %s\n", cli.ForPeople(console))
+		fmt.Fprintf(w, "  web console   %s\n", cli.Listeners(console))
 	}
-	if pages := c.OMPages(); pages != "" {
+	if pages := cli.Listeners(c.OMPages(), c.GatewayPages()); pages != "" {
 		if c.Secure() {
 			pages += " (any name, password from `ozone admin token`)"
 		}
-		fmt.Fprintf(w, "  web pages     %s\n", cli.ForPeople(pages))
+		fmt.Fprintf(w, "  web pages     %s\n", pages)
 	}
 	fmt.Fprintf(w, `  data          %s
   datanodes     %d, replication %d

@@ -296,9 +296,9 @@ func TestLocalRunRefuses(t *testing.T) {
 	dir := t.TempDir()
 	_ = ozonetest.Start(t, ozonetest.DataDir(dir))
 	for want, args := range map[string][]string{
-		"DIRECTORY_IN_USE ":      {"--data-dir", dir, "--s3g-port", "0", "--om-port", "0"},
-		"invalid value \"loud\"": {"--ephemeral", "--log-level", "loud"},
-		"--data-dir is required": {},
+		"DIRECTORY_IN_USE ":        {"--data-dir", dir, "--s3g-port", "0", "--om-port", "0"},
+		"command line --log-level": {"--ephemeral", "--log-level", "loud"},
+		"--data-dir is required":   {},
 	} {
 		r := runWith(nil, "", append([]string{"local", "run"}, args...)...)
 		if r.code == 0 || !strings.HasPrefix(r.err, want) {

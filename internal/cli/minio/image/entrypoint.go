@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/image/curl"
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
 )
 
 // servers are the servers that have their own programs.
@@ -52,6 +53,12 @@ func Healthcheck(ctx context.Context) int {
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
+	for _, store := range discovery.Find(discovery.Dirs(os.Getenv("HOME"))) {
+		if ready(ctx, store.S3) {
+			return 0
+		}
+	}
+	// A server that has no writable folder for its announcement is found by its arguments.
 	address := "localhost:" + port(first, os.Getenv)
 	if ready(ctx, "http://"+address) || ready(ctx, "https://"+address) || onlyClients(os.DirFS("/")) {
 		return 0

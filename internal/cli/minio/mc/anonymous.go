@@ -10,14 +10,9 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/policy"
 	"github.com/spf13/cobra"
-)
 
-// AnonymousAccess lists the words for what anonymous users may do.
-var AnonymousAccess = map[string]policy.BucketPolicy{
-	"private": policy.BucketPolicyNone, "none": policy.BucketPolicyNone,
-	"download": policy.BucketPolicyReadOnly, "upload": policy.BucketPolicyWriteOnly,
-	"public": policy.BucketPolicyReadWrite,
-}
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+)
 
 func (s *session) newAnonymousCommand() *cobra.Command {
 	set := command("set private|download|upload|public ALIAS/BUCKET[/PREFIX]...", "Set what anonymous users may do",
@@ -30,7 +25,7 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 			}
 			access := "custom"
 			for _, word := range []string{"private", "download", "upload", "public"} {
-				if AnonymousAccess[word] == policy.GetPolicy(p.Statements, t.bucket, t.key) {
+				if cli.AnonymousAccess[word] == policy.GetPolicy(p.Statements, t.bucket, t.key) {
 					access = word
 				}
 			}
@@ -72,7 +67,7 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 	cmd.Aliases = []string{"policy"}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { // the oldest form: policy download ALIAS/BUCKET
-		if len(args) > 1 && AnonymousAccess[args[0]] != "" {
+		if len(args) > 1 && cli.AnonymousAccess[args[0]] != "" {
 			return s.setAnonymous(cmd.Context(), args[0], args[1:])
 		}
 		return run(cmd, args)
@@ -81,7 +76,7 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 }
 
 func (s *session) setAnonymous(ctx context.Context, word string, paths []string) error {
-	access, ok := AnonymousAccess[word]
+	access, ok := cli.AnonymousAccess[word]
 	if !ok {
 		return fmt.Errorf("%q is none of private, download, upload and public", word)
 	}

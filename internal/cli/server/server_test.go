@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -27,6 +28,16 @@ func testEnvironment(t *testing.T, vars ...string) *environment {
 		t.Fatal(err)
 	}
 	return e
+}
+
+// testConfig returns the configuration of the command, with a free port for om.
+func testConfig(t *testing.T, defines ...string) *conf.Config {
+	t.Helper()
+	c, err := conf.Load(conf.Options{Defines: append(defines, "ozone.om.address=127.0.0.1:0")})
+	if err := errors.Join(err, setDefaults(c)); err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 func TestCredentials(t *testing.T) {
@@ -65,12 +76,8 @@ func TestCredentials(t *testing.T) {
 // The audit log of all requests needs level info.
 func TestLogLevel(t *testing.T) {
 	for define, want := range map[string]string{"mini.stop.timeout=9s": "", "mini.log.level=info": "hello"} {
-		c, err := conf.Load(conf.Options{Defines: []string{define}})
-		if err != nil {
-			t.Fatal(err)
-		}
 		var out strings.Builder
-		log := options{json: true}.logger(c, &out)
+		log := options{json: true}.logger(testConfig(t, define), &out)
 		if log.Info().Msg("hello"); !strings.Contains(out.String(), want) || want == "" && out.Len() > 0 {
 			t.Errorf("%s: %q", define, out.String())
 		}
@@ -167,7 +174,7 @@ func TestServe(t *testing.T) {
 		s := &cli.Session{Environment: cli.Environment{Err: output, Vars: []string{
 			"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=12345678", "MINIO_DEFAULT_BUCKETS=private;shared:download", "MINIO_SCANNER_SPEED=slow",
 		}}}
-		c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0", ConsoleAddress: "127.0.0.1:0"}}, []string{dir})
+		c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0", consoleAddress: "127.0.0.1:0"}, []string{dir})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -224,22 +231,33 @@ func TestAddressInUse(t *testing.T) {
 	}
 	defer taken.Close()
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
-	o := options{Options: standalone.Options{S3Address: taken.Addr().String()}}
-	_, err = start(t.Context(), s, conf.Default(), o, []string{t.TempDir()})
+	o := options{address: taken.Addr().String()}
+	_, err = start(t.Context(), s, testConfig(t), o, []string{t.TempDir()})
 	if ozerr.CodeOf(err) != "ADDRESS_IN_USE" || !strings.Contains(err.Error(), taken.Addr().String()) || !strings.Contains(err.Error(), "--address") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestAddressOfOMIsRefused(t *testing.T) {
-	s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
-	cmd := NewCommand(s)
-	cli.AddGlobalFlags(cmd, s)
-	cmd.SetArgs([]string{"-D", "ozone.om.address=0.0.0.0:1"})
-	cmd.SetOut(io.Discard)
-	cmd.SetErr(io.Discard)
-	if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), "does not use ozone.om.address") {
-		t.Errorf("got %v", err)
+// Flags override settings, which override MinIO's variables, which override the defaults of the command.
+func TestPrecedence(t *testing.T) {
+	const setting, certificate = "ozone.s3g.http-address=:2", "mini.s3g.tls.cert.file=public.crt "
+	for _, test := range []struct{ flag, defines, variable, want string }{
+		{"", "", "", "http=:9000 https= warnings=0"},
+		{"", "", ":3", "http=:3 https= warnings=0"},
+		{"", setting, ":3", "http=:2 https= warnings=1"},
+		{":1", setting, "", "http=:1 https= warnings=0"},
+		{"", certificate, "", "http= https=:9000 warnings=0"},
+		{":1", certificate + setting, "", "http=:2 https=:1 warnings=0"},
+		{"", "ozone.s3g.https-address=:4", "", "http=:9000 https=:4 warnings=1"},
+		{"", "ozone.security.enabled=false mini.s3g.audit.file=log", "", "http=:9000 https= warnings=1"},
+	} {
+		c, env := testConfig(t, strings.Fields(test.defines)...), testEnvironment(t, "MINIO_ADDRESS="+test.variable)
+		err := options{address: test.flag}.configure(c, env, "")
+		got := fmt.Sprintf("http=%s https=%s warnings=%d", c.String("ozone.s3g.http-address"),
+			c.String("ozone.s3g.https-address"), len(env.overridden)+len(c.WithoutEffect(nil)))
+		if err != nil || got != test.want {
+			t.Errorf("%+v: got %s, %v", test, got, err)
+		}
 	}
 }
 
@@ -255,7 +273,7 @@ func TestPrintStarted(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		printStarted(&out, store, credentials{})
+		printStarted(&out, store, c)
 		if printed := strings.Contains(out.String(), "WebUI: "+store.Endpoint()+"\n"); printed != (enabled == "true") {
 			t.Errorf("console enabled: %s\n%s", enabled, out.String())
 		}
@@ -273,7 +291,10 @@ func TestPortOfOMInUse(t *testing.T) {
 	}
 	defer taken.Close()
 	var warnings strings.Builder
-	o := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default(), OMPort: taken.Addr().(*net.TCPAddr).Port}
+	o := standalone.Options{DataDir: t.TempDir(), Conf: conf.Default()}
+	if err := o.Conf.SetDefaults(map[string]string{cli.OMAddressKey: taken.Addr().String()}); err != nil {
+		t.Fatal(err)
+	}
 	store, err := startStore(t.Context(), o, &warnings)
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -30,8 +29,8 @@ func TestSingleSignOnVariables(t *testing.T) {
 		for v := range strings.FieldsSeq(variables) {
 			environ = append(environ, openIDPrefix+v)
 		}
-		c, cfg := conf.Default(), s3g.DefaultConfig()
-		err := configure(c, testEnvironment(t, environ...), credentials{accessKey: "a", secretKey: "b"}, "")
+		c, cfg := testConfig(t), s3g.DefaultConfig()
+		err := options{}.configure(c, testEnvironment(t, environ...), "")
 		c.Fill(&cfg)
 		got := "client " + cmp.Or(cfg.SingleSignOn.ClientID, "none") + " " + cfg.SingleSignOn.ClientSecret
 		if err = cmp.Or(err, cfg.Validate()); err != nil {

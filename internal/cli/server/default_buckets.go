@@ -14,7 +14,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/policy"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
@@ -25,7 +24,7 @@ import (
 // newBucket is a bucket to create before the server accepts requests.
 type newBucket struct {
 	name   string
-	access string // of anonymous users: a key of mc.AnonymousAccess
+	access string // of anonymous users: a key of cli.AnonymousAccess
 }
 
 // newBuckets returns the buckets that variables ask for, and the folders in dir unless it is "".
@@ -46,7 +45,7 @@ func defaultBuckets(list string) ([]newBucket, error) {
 		if access == "" {
 			access = "none"
 		}
-		if mc.AnonymousAccess[access] == "" || !s3buckets.ValidName(name) {
+		if cli.AnonymousAccess[access] == "" || !s3buckets.ValidName(name) {
 			return nil, cli.Usagef(
 				"%q is not a bucket name with none, download, upload or public after an optional colon", entry)
 		}
@@ -109,7 +108,7 @@ func createAll(ctx context.Context, c *client.Client, dir string, buckets []newB
 func create(ctx context.Context, c *client.Client, b newBucket) error {
 	const owner = identity.Account
 	o := client.CreateBucketOptions{Volume: s3buckets.VolumeFor(owner), Bucket: b.name, Owner: owner, S3: true}
-	if statements := policy.SetPolicy(nil, mc.AnonymousAccess[b.access], b.name, ""); len(statements) > 0 {
+	if statements := policy.SetPolicy(nil, cli.AnonymousAccess[b.access], b.name, ""); len(statements) > 0 {
 		content, err := json.Marshal(policy.BucketAccessPolicy{Version: "2012-10-17", Statements: statements})
 		if err != nil {
 			return err

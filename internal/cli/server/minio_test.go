@@ -19,8 +19,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/notification"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -28,7 +26,7 @@ import (
 func minioClient(t *testing.T, vars ...string) (*minio.Client, string, func() error) {
 	t.Helper()
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Vars: append(vars, "MINIO_DEFAULT_BUCKETS=bucket:download")}}
-	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}}, []string{t.TempDir()})
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +195,7 @@ func TestMetrics(t *testing.T) {
 // An empty folder that is made in the data directory while the server runs becomes a bucket.
 func TestNewFolder(t *testing.T) {
 	s, dir := &cli.Session{Environment: cli.Environment{Err: io.Discard}}, t.TempDir()
-	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}}, []string{dir})
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{dir})
 	if err != nil {
 		t.Fatal(err)
 	}

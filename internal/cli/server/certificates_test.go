@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
 // writeCertificate creates a certificate for a host name and 127.0.0.1 in a folder, with its key.
@@ -63,7 +61,7 @@ func TestCertificates(t *testing.T) {
 	writeCertificate(t, filepath.Join(dir, "other"), "other.example.com")
 
 	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Home: home}}
-	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}}, []string{t.TempDir()})
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +94,7 @@ func TestIncompleteCertificates(t *testing.T) {
 	}
 	var output strings.Builder
 	s := &cli.Session{Environment: cli.Environment{Err: &output}}
-	c, err := start(t.Context(), s, conf.Default(), options{Options: standalone.Options{S3Address: "127.0.0.1:0"}, certsDir: t.TempDir()}, []string{t.TempDir()})
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0", certsDir: t.TempDir()}, []string{t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,12 +22,12 @@ func configureSchemes(c *conf.Config, env *environment, folders int) error {
 		{"MINIO_STORAGE_CLASS_RRS", classes, strings.Join(append(c.Strings(classes), "REDUCED_REDUNDANCY="), ",")},
 	} {
 		value := env.get(v.variable)
-		if value == "" || c.IsSet(v.key) {
+		if value == "" {
 			continue
 		}
 		scheme, err := schemeOf(value, folders)
 		if err == nil {
-			err = c.Set(v.key, v.prefix+scheme, "environment")
+			err = env.apply(c, v.variable, map[string]string{v.key: v.prefix + scheme})
 		}
 		if err != nil {
 			return cli.Usagef("%s: %v", v.variable, err)

@@ -4,13 +4,11 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"path/filepath"
+	"net"
 	"strings"
 	"syscall"
 
@@ -31,13 +29,14 @@ import (
 // options are the flags.
 type options struct {
 	standalone.Options
-	certsDir    string
-	quiet, json bool
+	address, consoleAddress string
+	certsDir                string
+	quiet, json             bool
 }
 
 // NewCommand returns "ozone server".
 func NewCommand(s *cli.Session) *cobra.Command {
-	o := options{Options: standalone.Options{OMPort: omPort}}
+	var o options
 	cmd := &cobra.Command{
 		Use:   "server [DIR]...",
 		Short: "Run a whole store with the arguments and variables of MinIO",
@@ -65,15 +64,16 @@ created if necessary. If it is the only one, empty folders in it become buckets.
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("om") {
-				return cli.Usagef(noOMAddress, "--om")
+				return cli.Usagef("ozone server does not use --om; %s says where its metadata server listens",
+					cli.OMAddressKey)
 			}
 			return run(cmd.Context(), s, o, args)
 		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&o.S3Address, "address", "", "`host:port` of S3 (default :9000)")
-	f.StringVar(&o.ConsoleAddress, "console-address", "", "another `host:port` for browsers")
+	f.StringVar(&o.address, "address", "", "`host:port` of S3 (default :9000)")
+	f.StringVar(&o.consoleAddress, "console-address", "", "another `host:port` for browsers")
 	f.StringVarP(&o.certsDir, "certs-dir", "S", "",
 		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
 	f.StringVar(&o.TablesDir, "metadata-dir", "",
@@ -89,8 +89,8 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(c.Source(cli.OMAddressKey), "command line") {
-		return cli.Usagef(noOMAddress, cli.OMAddressKey)
+	if err := setDefaults(c); err != nil {
+		return err
 	}
 	return daemon.Serve(ctx, "ozone", c, o.logger(c, s.Err),
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
@@ -125,13 +125,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
-	o.complete(env)
-	root, err := env.credentials()
-	if err != nil {
-		return nil, err
-	}
-	certs := certsDir(o.certsDir, s.Home)
-	if err := configure(c, env, root, certs); err != nil {
+	if err := o.configure(c, env, s.Home); err != nil {
 		return nil, err
 	}
 	dirs, err := dataDirs(env, args)
@@ -151,7 +145,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	}
 	o.Conf, o.Log, o.Announce = c, o.logger(c, s.Err), s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
-		if root.source == "" && isRestored(ctx, store) {
+		if !c.IsSet(secretKeySetting) && isRestored(ctx, store) {
 			return errors.New("a restored store does not start with the default credentials, which would open it to " +
 				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
 		}
@@ -162,9 +156,9 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 		return nil, err
 	}
 	if !o.quiet {
-		printStarted(s.Err, cluster, root)
+		printStarted(s.Err, cluster, c)
 	}
-	printWarnings(s.Err, env, root)
+	printWarnings(s.Err, env, c)
 	if o.certsDir != "" && c.String("mini.s3g.tls.cert.file") == "" {
 		fmt.Fprintf(s.Err, "WARNING: no HTTPS, because %s has no %s\n", o.certsDir, certificateFile)
 	}
@@ -177,21 +171,18 @@ func isRestored(ctx context.Context, store *client.Client) bool {
 	return state.GetRestore().GetPaused()
 }
 
-// omPort is the usual port of om. If another store on this machine is using it, om uses a free one, which the
-// command line finds.
-const omPort = 9862
-
-const noOMAddress = "ozone server does not use %s: " +
-	"its metadata server listens on this machine only, where other commands find it"
-
+// startStore starts the store. If another store on this machine has om's port, om takes a free one, which commands
+// find, unless the command line asks for that port.
 func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
 	cluster, err := standalone.Start(ctx, o)
-	if errors.Is(err, syscall.EADDRINUSE) && o.OMPort != 0 {
-		taken := o.OMPort
-		o.OMPort = 0
+	if errors.Is(err, syscall.EADDRINUSE) && !strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line") {
+		_, taken, _ := net.SplitHostPort(o.Conf.String(cli.OMAddressKey))
+		if err := o.Conf.Set(cli.OMAddressKey, "127.0.0.1:0", conf.SourceDefault); err != nil {
+			return nil, err
+		}
 		if cluster, err = standalone.Start(ctx, o); err == nil {
 			fmt.Fprintf(warnings,
-				"WARNING: port %d is in use, probably by another store; \"ozone --om %s\" reaches this one\n",
+				"WARNING: port %s is in use, probably by another store; \"ozone --om %s\" reaches this one\n",
 				taken, cluster.OMAddress())
 		}
 	}
@@ -199,54 +190,8 @@ func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (
 		"start with another folder, or stop that process")
 }
 
-// complete sets the flags that are not given.
-func (o *options) complete(env *environment) {
-	address, console := env.get("MINIO_ADDRESS"), env.get("MINIO_CONSOLE_ADDRESS")
-	if port := env.get("MINIO_API_PORT_NUMBER"); port != "" && address == "" {
-		address = ":" + port
-	}
-	if port := env.get("MINIO_CONSOLE_PORT_NUMBER"); port != "" && console == "" {
-		console = ":" + port
-	}
-	o.S3Address = cmp.Or(o.S3Address, address, ":9000")
-	o.ConsoleAddress = cmp.Or(o.ConsoleAddress, console)
-}
-
-// configure sets what the user has not configured in Ozone's way.
-func configure(c *conf.Config, env *environment, root credentials, certsDir string) error {
-	settings, err := env.settings()
-	if err != nil {
-		return err
-	}
-	settings["mini.s3g.cors.origins"] = cmp.Or(env.get("MINIO_API_CORS_ALLOW_ORIGIN"), "*")
-	settings["ozone.s3g.bucket.recreate.conflict"] = "true"
-	settings["ozone.security.enabled"] = "true"
-	settings["mini.s3g.root.access.key"] = root.accessKey
-	settings["mini.s3g.root.secret.key"] = root.secretKey
-	certs, err := certificates(certsDir)
-	if err != nil {
-		return err
-	}
-	maps.Copy(settings, certs)
-	if certsDir != "" {
-		settings["mini.tls.authorities.dir"] = filepath.Join(certsDir, authorities)
-	}
-	for name, value := range settings {
-		if c.IsSet(name) {
-			continue
-		}
-		if err := c.Set(name, value, "environment"); err != nil {
-			return cli.Usagef("%v", err)
-		}
-	}
-	return nil
-}
-
 func (o options) logger(c *conf.Config, w io.Writer) zerolog.Logger {
-	level := zerolog.WarnLevel
-	if c.IsSet("mini.log.level") {
-		level, _ = zerolog.ParseLevel(c.String("mini.log.level")) // conf has checked it
-	}
+	level := daemon.LogLevel(c)
 	if o.json {
 		return zerolog.New(w).Level(level).With().Timestamp().Logger()
 	}
@@ -254,21 +199,25 @@ func (o options) logger(c *conf.Config, w io.Writer) zerolog.Logger {
 }
 
 // printStarted prints the addresses and the administrator.
-func printStarted(w io.Writer, c *standalone.Cluster, root credentials) {
-	fmt.Fprintf(w, "Mini Ozone %s\nAPI: %s\n", version.Get().Version, cli.ForPeople(c.Endpoint()))
+func printStarted(w io.Writer, c *standalone.Cluster, settings *conf.Config) {
+	fmt.Fprintf(w, "Mini Ozone %s\nAPI: %s\n", version.Get().Version, cli.Listeners(c.Endpoint(), c.TLSEndpoint()))
 	if console := c.Console(); console != "" {
-		fmt.Fprintf(w, "WebUI: %s\n", cli.ForPeople(console))
+		fmt.Fprintf(w, "WebUI: %s\n", cli.Listeners(console))
 	}
 	fmt.Fprintf(w, "Data: %s\n", strings.Join(c.Folders(), " "))
-	if root.source != "" {
-		fmt.Fprintf(w, "Administrator: %s (%s)\n", root.accessKey, root.source)
+	if settings.IsSet(accessKeySetting) {
+		fmt.Fprintf(w, "Administrator: %s (%s)\n", settings.String(accessKeySetting), settings.Source(accessKeySetting))
 	}
+	fmt.Fprintf(w, "Commands and status pages: %s\n", cli.Listeners(c.OMAddress(), c.OMPages(), c.GatewayPages()))
 }
 
-func printWarnings(w io.Writer, env *environment, root credentials) {
-	if root.source == "" {
+func printWarnings(w io.Writer, env *environment, c *conf.Config) {
+	if !c.IsSet(secretKeySetting) {
 		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
-			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", root.accessKey, root.secretKey)
+			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", c.String(accessKeySetting), defaultCredential)
+	}
+	for _, warning := range append(c.WithoutEffect(standalone.WhyUnused), env.overridden...) {
+		fmt.Fprintln(w, "WARNING:", warning)
 	}
 	if names := env.unsupported(); len(names) > 0 {
 		fmt.Fprintf(w, "WARNING: not supported and ignored: %s\n", strings.Join(names, ", "))

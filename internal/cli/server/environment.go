@@ -20,6 +20,8 @@ type environment struct {
 	values  map[string]string
 	read    map[string]bool
 	secrets string // the folder of mounted secrets
+
+	overridden []string // warnings about variables whose keys are set in another way
 }
 
 // secretsDir is where container engines mount secrets.
@@ -156,6 +158,7 @@ func (e *environment) settings() (map[string]string, error) {
 	for key, value := range map[string]string{
 		"mini.s3g.region":       e.get("MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"),
 		"ozone.s3g.domain.name": e.get("MINIO_DOMAIN"),
+		"mini.s3g.cors.origins": e.get("MINIO_API_CORS_ALLOW_ORIGIN"),
 	} {
 		if value != "" {
 			set[key] = value

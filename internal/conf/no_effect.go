@@ -1,0 +1,34 @@
+package conf
+
+import (
+	"fmt"
+	"strings"
+)
+
+// WithoutEffect returns a warning for each key that is set in vain: because the key depends on a feature that is off,
+// or because unused, which may be nil, returns a reason why this kind of server does not use the key.
+func (c *Config) WithoutEffect(unused func(key string) (why string)) (warnings []string) {
+	for _, k := range c.known() {
+		why := c.missingFeature(k)
+		if why == "" && unused != nil {
+			why = unused(k.Name)
+		}
+		if why != "" && c.IsSet(k.Name) {
+			warnings = append(warnings, fmt.Sprintf("%s: %s has no effect, because %s", c.Source(k.Name), k.Name, why))
+		}
+	}
+	return warnings
+}
+
+// missingFeature says which feature that k depends on is off, or returns "".
+func (c *Config) missingFeature(k Key) string {
+	switch {
+	case strings.HasPrefix(k.Doc, "Secure mode:") && !c.Bool("ozone.security.enabled"):
+		return "ozone.security.enabled is false"
+	case k.Name == "ozone.s3g.https-address" && c.String("mini.s3g.tls.cert.file") == "":
+		return "mini.s3g.tls.cert.file is not set"
+	case k.Name == "mini.s3g.console.address" && !c.Bool("mini.s3g.console.enabled"):
+		return "mini.s3g.console.enabled is false"
+	}
+	return ""
+}

@@ -1,0 +1,90 @@
+package standalone
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+const (
+	omAddressKey   = "ozone.om.address"
+	replicationKey = "ozone.server.default.replication"
+)
+
+// WhyUnused returns why a store in one process does not use a setting, or "" if the setting takes effect. Whoever
+// starts a store for a user passes this function to conf.Config.WithoutEffect, and shows the warnings.
+func WhyUnused(key string) string {
+	isOneOf := func(prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	}
+	switch {
+	case isOneOf("ozone.metadata.dirs", "ozone.om.db.dirs", "hdds.datanode.dir", "mini.datanode.dir.slots"):
+		return "this store keeps everything in the folders with which it is started"
+	case isOneOf("ozone.om.service.ids", "ozone.om.internal.service.id", "ozone.om.nodes", "ozone.om.ratis.port",
+		"ozone.om.address.", "ozone.om.http-address."):
+		return "this store has only one metadata server"
+	case isOneOf("hdds.container.ipc.port", "hdds.datanode.http-address", "hdds.datanode.use.datanode.hostname",
+		"ozone.client.read.short-circuit", "ozone.domain.socket.path"):
+		return "the datanodes of this store run in the process of its gateway"
+	}
+	return ""
+}
+
+// setDefaults adds the defaults that all servers of the store share.
+func (c *Cluster) setDefaults() error {
+	settings := c.opts.Conf
+	if err := settings.SetDefaults(map[string]string{omAddressKey: "127.0.0.1:0"}); err != nil {
+		return err
+	}
+	om, err := net.ResolveTCPAddr("tcp", cmp.Or(settings.String(omAddressKey), "127.0.0.1:0"))
+	if err != nil {
+		return fmt.Errorf("%s: %s: %w", settings.Source(omAddressKey), omAddressKey, err)
+	}
+	c.host, _, _ = net.SplitHostPort(om.String())
+	mostCopies := 1
+	if c.several() || c.opts.Datanodes >= 3 {
+		mostCopies = 3
+	}
+	err = settings.SetDefaults(map[string]string{
+		"ozone.om.http-address":           c.freePort(),
+		"ozone.s3g.http-address":          c.freePort(),
+		"ozone.s3g.https-address":         net.JoinHostPort(c.host, "9879"),
+		"ozone.s3g.webadmin.http-address": c.freePort(),
+		"mini.backup.address":             c.freePort(),
+		"hdds.datanode.hostname":          c.host,
+		"mini.om.recovery.adopt":          "true",
+		replicationKey:                    strconv.Itoa(mostCopies),
+		// Check each disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
+		"hdds.datanode.periodic.disk.check.interval.minutes": "1440",
+	})
+	if err == nil && c.Replication() > mostCopies {
+		return fmt.Errorf("%s: replication 3 (%s) needs several disks, or three datanodes or more",
+			settings.Source(replicationKey), replicationKey)
+	}
+	return err
+}
+
+// freePort returns the address of a listener on any port of om's interface. Whoever reaches om also needs the others.
+func (c *Cluster) freePort() string { return net.JoinHostPort(c.host, "0") }
+
+// settings returns the settings of one server whose key files are in dir. The values in own replace a value of the
+// user only if WhyUnused gives a reason, so that no setting is dropped silently.
+func (c *Cluster) settings(dir string, own map[string]string) (*conf.Config, error) {
+	s := c.opts.Conf.Clone()
+	own["ozone.admin.key.file"] = c.adminKeyIn(dir)
+	for key, value := range own {
+		isKeyFileUnnamed := strings.HasSuffix(key, ".key.file") && s.String(key) == ""
+		if s.IsSet(key) && !isKeyFileUnnamed && WhyUnused(key) == "" {
+			continue
+		}
+		if err := s.Set(key, value, "local"); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
