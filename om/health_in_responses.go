@@ -15,11 +15,9 @@ func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 	switch r := resp.Result.(type) {
 	case *ompb.Response_Key:
 		r.Key.KeptNs = int64(s.cfg.Blocks.DeleteGrace)
-		for _, replicas := range r.Key.Locations {
-			if replicas.Encoding == nil { // else the order says which shard a node has
-				s.nearestFirst(replicas.Nodes)
-			}
-		}
+		s.orderReplicas(r.Key.Locations)
+	case *ompb.Response_BlockPage:
+		s.orderReplicas(r.BlockPage.Locations)
 	case *ompb.Response_Nodes:
 		for _, n := range r.Nodes.Nodes {
 			s.addNode(n)
@@ -54,6 +52,14 @@ func (s *Server) addNode(n *ompb.NodeInfo) {
 	}
 	if !st.Seen.IsZero() {
 		n.LastHeartbeatNs = st.Seen.UnixNano()
+	}
+}
+
+func (s *Server) orderReplicas(locations map[uint64]*ompb.Replicas) {
+	for _, replicas := range locations {
+		if replicas.Encoding == nil { // else the order says which shard a node has
+			s.nearestFirst(replicas.Nodes)
+		}
 	}
 }
 

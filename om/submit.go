@@ -147,7 +147,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		state, err := s.answerBackupState(ctx, t, op.GetBackupState)
 		return &ompb.Response{Result: &ompb.Response_BackupState{BackupState: state}}, err
 	case *ompb.Request_KeepBlocks:
-		return &ompb.Response{}, t.blocks.Keep(op.KeepBlocks.Blocks)
+		return &ompb.Response{}, t.blocks.Keep(op.KeepBlocks)
 	case *ompb.Request_ReportBadReplica:
 		return &ompb.Response{}, s.reportBadReplica(ctx, t, op.ReportBadReplica)
 	case *ompb.Request_GetReplication, *ompb.Request_ControlReplication, *ompb.Request_CloseContainerNow:
@@ -234,8 +234,11 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 
 // addTokens lets the caller read the blocks that a response lists.
 func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Response) error {
-	list, page := resp.GetKey().GetKey().GetBlocks(), resp.GetContainerBlocks()
-	if (req.GetGetKey() == nil || len(list) == 0) && page == nil {
+	list, page := resp.GetBlockPage().GetBlocks(), resp.GetContainerBlocks()
+	if req.GetGetKey() != nil {
+		list = resp.GetKey().GetKey().GetBlocks()
+	}
+	if len(list) == 0 && page == nil {
 		return nil
 	}
 	t, err := s.leader(ctx)

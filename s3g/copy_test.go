@@ -201,7 +201,11 @@ func TestEveryPartHasItsOwnSalt(t *testing.T) {
 		}
 		o, err := store.GetObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket("bucket"), Key: k.name}, "")
 		salts := map[string]bool{}
-		for _, part := range o.Parts {
+		stored, err := o.Parts.All(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, part := range stored {
 			salts[string(part.Salt)] = true
 		}
 		if len(salts) != 3 {

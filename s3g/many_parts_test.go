@@ -1,12 +1,15 @@
 package s3g_test
 
 import (
+	"bytes"
+	"crypto/md5"
+	"encoding/base64"
 	"fmt"
 	"strings"
 	"testing"
 )
 
-// The gateway keeps the lists of blocks of large objects, but never answers from an old version.
+// The lists of a large object come in pages, which never belong to an old version.
 func TestRangesOfAnObjectWithManyBlocks(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
@@ -31,4 +34,30 @@ func TestRangesOfAnObjectWithManyBlocks(t *testing.T) {
 	w.reads("alice", "/bucket/big", "b100", "Range", "bytes=400-403")
 	w.ok("alice", "DELETE /bucket/big", "")
 	w.fails("alice", "GET /bucket/big", "", 404, "NoSuchKey")
+}
+
+func TestPartsOfAnEncryptedObjectInPages(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	secret := bytes.Repeat([]byte{7}, 32)
+	sum := md5.Sum(secret)
+	withKey := func(header ...string) []string {
+		const prefix = "x-amz-server-side-encryption-customer-"
+		return append(header, prefix+"algorithm", "AES256", prefix+"key", base64.StdEncoding.EncodeToString(secret),
+			prefix+"key-md5", base64.StdEncoding.EncodeToString(sum[:]))
+	}
+	var content string
+	for n := 1; n <= 520; n++ {
+		w.ok("alice", "PUT /bucket/log", fmt.Sprint(n), withKey("x-amz-write-offset-bytes", fmt.Sprint(len(content)))...)
+		content += fmt.Sprint(n)
+	}
+	w.reads("alice", "/bucket/log", content, withKey()...)
+	for _, from := range []int{1, 9, 10, 700, len(content) - 1} {
+		w.reads("alice", "/bucket/log", content[from:], withKey("Range", fmt.Sprintf("bytes=%d-", from))...)
+		w.reads("alice", "/bucket/log", content[from-1:from+1], withKey("Range", fmt.Sprintf("bytes=%d-%d", from-1, from))...)
+	}
+	for _, n := range []string{"1", "512", "513", "520"} {
+		w.reads("alice", "/bucket/log?partNumber="+n, n, withKey()...)
+	}
+	w.fails("alice", "GET /bucket/log?partNumber=521", "", 400, "InvalidPart", withKey()...)
 }

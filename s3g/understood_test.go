@@ -117,7 +117,11 @@ func TestUploadPartCopySharesBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return o.Locations()
+		locations, err := o.Locations(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return locations
 	}
 	copyAt := func(key string, cut int) []client.Location {
 		ranges := []string{fmt.Sprint("bytes=0-", cut-1), fmt.Sprint("bytes=", cut, "-", size+len(bodies[1])-1)}

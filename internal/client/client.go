@@ -24,15 +24,14 @@ type Client struct {
 	cfg   Config
 	names *sequencer
 
-	chunks       *chunkPool
-	health       *health
-	spinUps      *spinUps
-	leases       leasePool
-	buckets      *lru.Cache[BucketRef, bucketEntry]
-	largeObjects *lru.Cache[largeObjectKey, *largeObject]
-	reports      chan struct{} // one element for each report that is being sent
-	unused       unused
-	inFlight     inFlight
+	chunks   *chunkPool
+	health   *health
+	spinUps  *spinUps
+	leases   leasePool
+	buckets  *lru.Cache[BucketRef, bucketEntry]
+	reports  chan struct{} // one element for each report that is being sent
+	unused   unused
+	inFlight inFlight
 
 	collecting, sending *semaphore.Weighted // bytes, see Config.StripeMemory
 	hedges              *semaphore.Weighted // see hedgePermit
@@ -59,7 +58,6 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}
 	c.buckets, _ = lru.New[BucketRef, bucketEntry](maxBuckets) // fails only for a size below 1
-	c.largeObjects, _ = lru.New[largeObjectKey, *largeObject](maxLargeObjects)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }

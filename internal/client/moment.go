@@ -69,13 +69,12 @@ func momentTo(m Moment) *ompb.At {
 // getPast is GetObject for the point in time ref.At. If ref has a version id, the version found must have that id.
 func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	op := &ompb.GetKey{
-		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: momentTo(ref.At),
+		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: momentTo(ref.At), Paged: true,
 	}
-	resp, err := c.submit(ctx, ompb.New(op))
+	o, err := c.lookUp(ctx, op)
 	if err != nil {
 		return Object{}, err
 	}
-	o := objectFrom(resp.GetKey())
 	if ref.VersionID != "" && ref.VersionID != cmp.Or(o.VersionID, "null") {
 		return Object{}, ozerr.New(ozerr.VersionNotFound, "the key had another version at %s", ref.At)
 	}

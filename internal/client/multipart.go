@@ -169,14 +169,16 @@ func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, off
 		Number: limit32(part.Number), Size: uint64(part.Size), Etag: part.ETag,
 		Checksums: mapSlice(part.Checksums, checksumTo),
 	}
-	var at int64
-	for _, b := range from.blocks.blocks {
-		end := at + int64(b.Length)
-		if at >= offset && end <= offset+part.Size { // om checks that they add up to the size
-			b = proto.CloneOf(b)
-			b.Token, op.Blocks = nil, append(op.Blocks, b)
+	start, end := uint64(offset), uint64(offset+part.Size)
+	for b, err := range from.blocks.inRange(ctx, start, end) {
+		if err != nil {
+			return Part{}, err
 		}
-		at = end
+		if b.start < start || b.start+b.Length > end || len(op.Blocks) == ompb.MaxPartBlocks {
+			break // om refuses blocks that do not add up to the size
+		}
+		shared := proto.CloneOf(b.Block)
+		shared.Token, op.Blocks = nil, append(op.Blocks, shared)
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return partInfoFrom(resp.GetPart()), err

@@ -86,38 +86,51 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 }
 
 // GetObject returns an object without its bytes; ReadObject reads them. expectedOwner "" accepts
-// any bucket owner. For a delete marker, GetObject returns the marker and ozerr.KeyNotFound. The parts
-// may be shared with other results, and must not be changed.
+// any bucket owner. For a delete marker, GetObject returns the marker and ozerr.KeyNotFound. Long lists of
+// blocks and parts are fetched only when they are used.
 func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	if !ref.At.IsZero() {
 		return c.getPast(ctx, ref, expectedOwner)
-	}
-	if o, ok := c.cachedObject(ctx, ref, expectedOwner); ok {
-		return o, nil
 	}
 	op := &ompb.GetKey{
 		Ref:           bucketRefTo(ref.BucketRef),
 		Key:           ref.Key,
 		VersionId:     ref.VersionID,
 		ExpectedOwner: expectedOwner,
+		Paged:         true,
 	}
-	resp, err := c.submit(ctx, ompb.New(op))
+	o, err := c.lookUp(ctx, op)
 	if err != nil {
 		return Object{}, err
 	}
-	o := objectFrom(resp.GetKey())
 	if bs := o.blocks.blocks; len(bs) > 0 && len(bs[0].GetToken()) > 0 {
 		o.blocks.renewal = &ompb.GetKey{
 			Ref:           op.Ref,
 			Key:           op.Key,
 			VersionId:     cmp.Or(o.VersionID, "null"),
 			ExpectedOwner: op.ExpectedOwner,
+			Paged:         true,
 		}
 	}
 	if o.DeleteMarker {
 		return o, ozerr.New(ozerr.KeyNotFound, "version %q of the key is a delete marker", o.VersionID)
 	}
-	c.cacheObject(ctx, ref, &o)
+	return o, nil
+}
+
+// lookUp returns an object with its lists of blocks and parts.
+func (c *Client) lookUp(ctx context.Context, op *ompb.GetKey) (Object, error) {
+	resp, err := c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return Object{}, err
+	}
+	r := resp.GetKey()
+	o, k := objectFrom(r), r.GetKey()
+	o.Parts = PartList{c: c, parts: mapSlice(k.GetParts(), partFrom), layout: k.GetLayout(), encryption: o.Encryption}
+	o.blocks = blockList{
+		c: c, blocks: k.GetBlocks(), locations: r.GetLocations(), layout: k.GetLayout(),
+		kept: time.Duration(r.GetKeptNs()),
+	}
 	return o, nil
 }
 
@@ -125,7 +138,9 @@ func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string
 // blocks. So ReadObject cannot read it. Its cost does not depend on the size and the number of
 // parts.
 func (c *Client) StatObject(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
-	op := &ompb.GetKey{Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, Brief: true}
+	op := &ompb.GetKey{
+		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, Brief: true, Paged: true,
+	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	o := objectFrom(resp.GetKey())
 	if err == nil && o.DeleteMarker {

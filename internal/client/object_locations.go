@@ -1,6 +1,10 @@
 package client
 
-import "github.com/mini-ozone/mini-ozone/proto/ompb"
+import (
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
 
 // Location is a range of an object's bytes, and where it is stored.
 type Location struct {
@@ -13,20 +17,21 @@ type Location struct {
 
 // Locations returns where the object's bytes are stored, in order. It returns nil for an object
 // from a listing, which has no blocks.
-func (o Object) Locations() []Location {
+func (o Object) Locations(ctx context.Context) ([]Location, error) {
 	var list []Location
-	var at int64
-	for _, b := range o.blocks.blocks {
+	for b, err := range o.blocks.inRange(ctx, 0, o.blocks.size()) {
+		if err != nil {
+			return nil, err
+		}
 		l := Location{
 			Container: b.GetId().GetContainer(), Local: b.GetId().GetLocal(),
-			Offset: int64(b.GetOffset()), Length: int64(b.GetLength()), KeyOffset: at,
+			Offset: int64(b.GetOffset()), Length: int64(b.GetLength()), KeyOffset: int64(b.start),
 		}
-		for _, n := range o.blocks.locations[l.Container].GetNodes() {
+		for _, n := range b.replicas.GetNodes() {
 			l.Nodes = append(l.Nodes, n.GetAddress())
 		}
-		l.Scheme = ompb.SchemeOf(o.blocks.locations[l.Container].GetEncoding())
-		at += l.Length
+		l.Scheme = ompb.SchemeOf(b.replicas.GetEncoding())
 		list = append(list, l)
 	}
-	return list
+	return list, nil
 }

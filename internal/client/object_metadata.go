@@ -53,8 +53,8 @@ type ObjectInfo struct {
 // bytes. It can still be read for a grace period after it was overwritten or deleted.
 type Object struct {
 	ObjectInfo
-	Parts        []Part // in order; empty unless multipart
-	Generation   uint64 // grows with every write of the key
+	Parts        PartList // empty unless multipart
+	Generation   uint64   // grows with every write of the key
 	Bucket       Bucket
 	DeleteMarker bool // GetObject returns it together with an error
 	Latest       bool // in version listings
@@ -75,12 +75,15 @@ type Object struct {
 // StoredSize returns how many bytes ReadObject can read. This is more than Size if the object is
 // encrypted. Each part is encrypted separately.
 func (o *Object) StoredSize() int64 {
-	if len(o.Parts) == 0 || o.Encryption == nil {
+	if l := o.blocks.layout; l != nil {
+		return int64(l.StoredSize)
+	}
+	if o.Parts.Len() == 0 || o.Encryption == nil {
 		return o.Encryption.StoredSize(o.Size)
 	}
 	var n int64
-	for i := range o.Parts {
-		n += o.Encryption.StoredSize(o.Parts[i].Size)
+	for _, p := range o.Parts.parts {
+		n += o.Encryption.StoredSize(p.Size)
 	}
 	return n
 }
@@ -153,7 +156,6 @@ func infoFrom(k *ompb.KeyInfo) ObjectInfo {
 func keyFrom(k *ompb.KeyInfo) Object {
 	return Object{
 		ObjectInfo:   infoFrom(k),
-		Parts:        mapSlice(k.GetParts(), partFrom),
 		Generation:   k.GetGeneration(),
 		DeleteMarker: k.GetDeleteMarker(),
 		Latest:       k.GetLatest(),
@@ -170,8 +172,5 @@ func objectFrom(r *ompb.KeyResult) Object {
 	o := keyFrom(r.GetKey())
 	o.Bucket = bucketFrom(r.GetBucket())
 	o.SourceVersionID, o.ReplicationStatus = r.GetSourceVersionId(), r.GetReplicationStatus()
-	o.blocks = blockList{
-		blocks: r.GetKey().GetBlocks(), locations: r.GetLocations(), kept: time.Duration(r.GetKeptNs()),
-	}
 	return o
 }

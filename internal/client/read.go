@@ -4,11 +4,8 @@ import (
 	"context"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Reader reads an object. WriteTo is faster than Read. A Reader returns io.EOF only after the
@@ -22,29 +19,13 @@ type Reader interface {
 	Ready() error
 }
 
-// blockList lists the blocks with an object's bytes, and where they are stored.
-type blockList struct {
-	blocks    []*commonpb.Block
-	locations map[uint64]*ompb.Replicas // by container
-	renewal   *ompb.GetKey              // request that returns the list again, with new block tokens
-	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
-}
-
-// size returns how many bytes the blocks have.
-func (l *blockList) size() uint64 {
-	var n uint64
-	for _, b := range l.blocks {
-		n += b.GetLength()
-	}
-	return n
-}
-
 // ReadObject returns a Reader of n stored bytes of an object from offset off. If n is negative
 // or too large, it reads to the end. The object must come from GetObject. ReadObject itself
 // reads nothing. The Reader returns ozerr.Unavailable if no replica can be reached, and
 // ozerr.ChecksumMismatch if none is valid.
 func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader {
-	r := &objectReader{c: c, size: chunkSize{pool: c.chunks}, list: o.blocks}
+	o.blocks.c = c
+	r := &objectReader{c: c, size: chunkSize{pool: c.chunks}, list: o.blocks, cursor: blockCursor{blockList: o.blocks}}
 	for i := range r.fetchers {
 		r.fetchers[i] = fetcher{c: c, object: o.blocks}
 	}
@@ -72,10 +53,9 @@ type objectReader struct {
 	list     blockList
 	fetchers [2]fetcher // only readAhead uses the second one
 
-	block    int    // index of the block at pos
-	blockPos uint64 // where in the object it begins
-	pos, end uint64 // the range that is still to be fetched
-	piece    int    // bytes of the last piece
+	cursor   blockCursor // at the block of pos
+	pos, end uint64      // the range that is still to be fetched
+	piece    int         // bytes of the last piece
 
 	ahead chan *pendingPiece // nil until the goroutine runs
 	wg    sync.WaitGroup
@@ -87,22 +67,22 @@ type objectReader struct {
 
 // nextPiece returns the next piece to fetch, or false if there is none.
 func (r *objectReader) nextPiece() (piece, bool) {
-	for ; r.pos < r.end; r.block++ {
-		b := r.list.blocks[r.block]
-		if next := r.blockPos + b.GetLength(); r.pos >= next {
-			r.blockPos = next
-			continue
-		}
-		from := b.GetOffset() + r.pos - r.blockPos // in the stored block
-		last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
-		p := piece{index: r.block, block: b, replicas: r.list.locations[b.GetId().GetContainer()], from: from}
-		size := uint64(r.size.next(r.piece))
-		p.to = min(last, from/size*size+size) // aligned, so that no unit is read twice
-		r.piece = int(p.to - from)
-		r.pos += p.to - from
-		return p, true
+	if r.pos >= r.end {
+		return piece{}, false
 	}
-	return piece{}, false
+	b, err := r.cursor.blockAt(r.ctx, r.pos, r.end)
+	if err != nil {
+		r.pos = r.end
+		return piece{err: err}, true
+	}
+	from := b.GetOffset() + r.pos - b.start // in the stored block
+	last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
+	p := piece{start: b.start, block: b.Block, replicas: b.replicas, from: from}
+	size := uint64(r.size.next(r.piece))
+	p.to = min(last, from/size*size+size) // aligned, so that no unit is read twice
+	r.piece = int(p.to - from)
+	r.pos += p.to - from
+	return p, true
 }
 
 // advance waits for the next bytes in rest, or sets err.
@@ -130,11 +110,8 @@ func (r *objectReader) next() (*chunk, error) {
 			return r.fetchers[0].fetchRenewing(r.ctx, p)
 		}
 		r.ahead = make(chan *pendingPiece, r.c.cfg.Window)
-		blocks, kept := r.list.blocks, r.list.kept
 		r.wg.Go(func() { r.readAhead(p) })
-		if kept > 0 {
-			r.wg.Go(func() { r.c.KeepBlocks(r.ctx, blocks, kept) })
-		}
+		r.wg.Go(func() { r.list.keep(r.ctx) })
 	}
 	return r.awaitPiece()
 }

@@ -19,7 +19,7 @@ const readRounds = 3
 // fetcher reads the pieces of one object, one after the other.
 type fetcher struct {
 	c      *Client
-	object blockList       // with the latest tokens that this fetcher has received
+	object blockList       // to which the blocks belong
 	block  *commonpb.Block // the block that list belongs to
 	list   *unitList
 	now    map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
@@ -28,6 +28,7 @@ type fetcher struct {
 	first  *commonpb.Node            // is read from first, unless it is slow
 
 	stripes *StripeReader // of block, if its container is encoded
+	renewed placedBlock   // the last block that has needed a new token
 }
 
 // response is the result of a read from one replica.

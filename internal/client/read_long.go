@@ -71,37 +71,42 @@ func (c *Client) whereabouts(ctx context.Context, container uint64) *ompb.Replic
 
 // fetchRenewing is like fetch. If the block tokens have expired during a long read, it asks om for new ones.
 func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
+	if p.err != nil {
+		return nil, p.err
+	}
+	renewable := f.object.renewal != nil || f.object.layout != nil
 	for renewed := false; ; renewed = true {
-		p.block = f.object.blocks[p.index]
-		p.replicas = f.object.locations[p.block.GetId().GetContainer()]
+		if f.renewed.Block != nil && f.renewed.start == p.start {
+			p.block, p.replicas = f.renewed.Block, f.renewed.replicas
+		}
 		ch, err := f.fetch(ctx, p)
-		if renewed || !errors.Is(err, ozerr.BlockTokenRefused) || f.object.renewal == nil {
+		if renewed || !errors.Is(err, ozerr.BlockTokenRefused) || !renewable {
 			return ch, err
 		}
-		if err := f.c.renew(ctx, &f.object); err != nil {
+		if f.renewed, err = f.object.renew(ctx, p.block, p.start); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// renew asks om for the list again. Only tokens and replicas may have changed, and bytes may have
-// been appended to the object.
-func (c *Client) renew(ctx context.Context, l *blockList) error {
-	resp, err := c.submit(ctx, ompb.New(l.renewal))
-	if err != nil {
-		return err
+// renew asks om again for a block, which begins at the stored byte start of the object. Only the token and the
+// replicas may have changed.
+func (l blockList) renew(ctx context.Context, old *commonpb.Block, start uint64) (placedBlock, error) {
+	if l.layout == nil {
+		o, err := l.c.lookUp(ctx, l.renewal)
+		if err != nil {
+			return placedBlock{}, err
+		}
+		l = o.blocks
 	}
-	same := func(a, b *commonpb.Block) bool {
-		return proto.Equal(a.GetId(), b.GetId()) && a.GetOffset() == b.GetOffset() && a.GetLength() == b.GetLength() &&
-			a.GetCrc32C() == b.GetCrc32C()
+	for b, err := range l.inRange(ctx, start, start+1) {
+		same := b.start == start && proto.Equal(b.GetId(), old.GetId()) && b.GetOffset() == old.GetOffset() &&
+			b.GetLength() == old.GetLength() && b.GetCrc32C() == old.GetCrc32C()
+		if same || err != nil {
+			return b, err
+		}
 	}
-	blocks := resp.GetKey().GetKey().GetBlocks()
-	blocks = blocks[:min(len(blocks), len(l.blocks))]
-	if !slices.EqualFunc(blocks, l.blocks, same) {
-		return ozerr.New(ozerr.KeyNotFound, "key %q was replaced while it was read", l.renewal.Key)
-	}
-	l.blocks, l.locations = blocks, resp.GetKey().GetLocations()
-	return nil
+	return placedBlock{}, ozerr.New(ozerr.KeyNotFound, "the object was replaced while it was read")
 }
 
 // minKeepPause is the shortest time between two KeepBlocks requests.
@@ -114,11 +119,27 @@ const firstKeep = time.Second
 // KeepBlocks periodically tells om, until ctx is done, that these blocks are still being read, so that they stay if
 // their object is deleted. kept is the time for which om keeps them after each message. Two messages in a row may fail.
 func (c *Client) KeepBlocks(ctx context.Context, blocks []*commonpb.Block, kept time.Duration) {
-	pause := max(kept/3, minKeepPause)
-	for wait := min(pause, firstKeep); ticks.Sleep(ctx, wait); wait = pause {
-		op := &ompb.KeepBlocks{Blocks: mapSlice(blocks, (*commonpb.Block).GetId)}
+	list := blockList{c: c, blocks: blocks, kept: kept}
+	list.keep(ctx)
+}
+
+// blocksPerKeep bounds the blocks in one KeepBlocks request.
+const blocksPerKeep = 10_000
+
+// keep is KeepBlocks for all blocks of the list.
+func (l *blockList) keep(ctx context.Context) {
+	pause := max(l.kept/3, minKeepPause)
+	send := func(op *ompb.KeepBlocks) {
 		timed, cancel := context.WithTimeout(ctx, pause)
-		_, _ = c.submit(timed, ompb.New(op))
-		cancel()
+		defer cancel()
+		_, _ = l.c.submit(timed, ompb.New(op))
+	}
+	for wait := min(pause, firstKeep); l.kept > 0 && ticks.Sleep(ctx, wait); wait = pause {
+		if l.layout != nil {
+			send(&ompb.KeepBlocks{Layout: l.layout})
+		}
+		for page := range slices.Chunk(l.blocks, blocksPerKeep) {
+			send(&ompb.KeepBlocks{Blocks: mapSlice(page, (*commonpb.Block).GetId)})
+		}
 	}
 }

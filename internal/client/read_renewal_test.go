@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -18,7 +17,7 @@ func (o blocksOM) Submit(context.Context, *ompb.Request) (*ompb.Response, error)
 	return &ompb.Response{Result: &ompb.Response_Key{Key: &ompb.KeyResult{Key: &ompb.KeyInfo{Blocks: o}}}}, nil
 }
 
-// A read continues with a renewed list only if the list begins with the same bytes of the same blocks.
+// A read continues with a renewed token only if the object still has the same bytes of the same block in that place.
 func TestRenewalAcceptsOnlyTheSameBlocks(t *testing.T) {
 	block := func(local uint64) *commonpb.Block {
 		return &commonpb.Block{Id: &commonpb.BlockID{Container: 1, Local: local}, Length: 100}
@@ -42,13 +41,13 @@ func TestRenewalAcceptsOnlyTheSameBlocks(t *testing.T) {
 		"another checksum":  {changed(func(b *commonpb.Block) { b.Crc32C++ }), ozerr.KeyNotFound},
 	} {
 		c := &Client{om: test.renewed, cfg: DefaultConfig()}
-		list := blockList{blocks: []*commonpb.Block{block(1), block(2)}, renewal: &ompb.GetKey{Key: "k"}}
-		want := slices.Clone(list.blocks)
+		list := blockList{c: c, blocks: []*commonpb.Block{block(1), block(2)}, renewal: &ompb.GetKey{Key: "k"}}
+		var want *commonpb.Block
 		if test.want == nil {
-			want = test.renewed[:len(want)]
+			want = test.renewed[1]
 		}
-		if err := c.renew(t.Context(), &list); !errors.Is(err, test.want) || !slices.Equal(list.blocks, want) {
-			t.Errorf("%s: got %v and %v, want %v and %v", name, list.blocks, err, want, test.want)
+		if got, err := list.renew(t.Context(), block(2), 100); !errors.Is(err, test.want) || got.Block != want {
+			t.Errorf("%s: got %v and %v, want %v and %v", name, got.Block, err, want, test.want)
 		}
 	}
 }

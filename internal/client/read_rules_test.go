@@ -5,16 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -85,40 +80,6 @@ type omFunc func(*ompb.Request) *ompb.Response
 
 func (f omFunc) Submit(_ context.Context, req *ompb.Request) (*ompb.Response, error) {
 	return f(req), nil
-}
-
-func TestOnlyTheListsOfTheSameVersionComeFromTheCache(t *testing.T) {
-	for name, test := range map[string]struct {
-		change func(*ompb.KeyResult)
-		cached bool
-	}{
-		"generation": {func(r *ompb.KeyResult) { r.Key.Generation++ }, false},
-		"time":       {func(r *ompb.KeyResult) { r.Key.ModifiedNs += 1e9 }, false},
-		"ETag":       {func(r *ompb.KeyResult) { r.Key.Etag = "other" }, false},
-		"bucket":     {func(r *ompb.KeyResult) { r.Bucket.Id++ }, false},
-		"age":        {func(*ompb.KeyResult) { time.Sleep(largeObjectTTL + 1) }, false},
-		"legal hold": {func(r *ompb.KeyResult) { r.Key.LegalHold = true }, true},
-		"owner":      {func(r *ompb.KeyResult) { r.Key.Owner = "other" }, true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			blocks := slices.Repeat([]*commonpb.Block{{}}, manyBlocks+1)
-			now := &ompb.KeyResult{Bucket: &ompb.BucketInfo{}, Key: &ompb.KeyInfo{Blocks: blocks[:manyBlocks]}}
-			c := New(omFunc(func(*ompb.Request) *ompb.Response {
-				return &ompb.Response{Result: &ompb.Response_Key{Key: proto.CloneOf(now)}}
-			}), nil, DefaultConfig())
-			defer c.Close()
-			mustGetObject(t, c)
-			test.change(now)
-			now.Key.Blocks = blocks
-			got, want := mustGetObject(t, c), objectFrom(now)
-			if cached := len(got.blocks.blocks) == manyBlocks; cached != test.cached {
-				t.Errorf("with another %s, the blocks come from the cache: %t", name, cached)
-			}
-			if got.blocks, want.blocks = (blockList{}), (blockList{}); !reflect.DeepEqual(got, want) {
-				t.Errorf("with another %s, the object is %+v", name, got)
-			}
-		})
-	}
 }
 
 func TestAPageOfPrefixesIsNotSkipped(t *testing.T) {

@@ -27,10 +27,11 @@ var errNeedList = errors.New("the block's checksum list is needed")
 
 // piece is a range of a stored block: the bytes from..to.
 type piece struct {
-	index    int // of block, among the blocks of the object
+	start    uint64 // of block, in the stored bytes of the object
 	block    *commonpb.Block
 	replicas *ompb.Replicas
 	from, to uint64
+	err      error // why the block is unknown; then the other fields are empty
 }
 
 // encoded reports whether the block is stored in shards.

@@ -276,7 +276,11 @@ func (w *stripeWorld) spare(t *testing.T, c *Client, name string) (spare []int) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range o.Locations() {
+	locations, err := o.Locations(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range locations {
 		good := slices.DeleteFunc(slices.Clone(checks), func(r ReplicaCheck) bool { return r.Local != l.Local || r.Err != nil })
 		spare = append(spare, len(good)-max(l.Scheme.Data, 1))
 	}

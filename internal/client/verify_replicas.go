@@ -22,9 +22,11 @@ type ReplicaCheck struct {
 // stored piece is compared with the piece computed from the block.
 func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, error) {
 	var all []ReplicaCheck
-	for _, b := range o.blocks.blocks {
-		id := b.GetId()
-		replicas := o.blocks.locations[id.GetContainer()]
+	for placed, err := range o.blocks.inRange(ctx, 0, o.blocks.size()) {
+		if err != nil {
+			return all, err
+		}
+		b, id, replicas := placed.Block, placed.GetId(), placed.replicas
 		for i, n := range replicas.GetNodes() {
 			var err error
 			if replicas.GetEncoding() != nil {

@@ -27,7 +27,7 @@ var tableWriters = map[string][]string{
 	"Blocks": blockFiles, "References": blockFiles,
 }
 
-var writingMethods = []string{"Put", "Delete", "Move", "Change", "Extend"}
+var writingMethods = []string{"Put", "Delete", "Move", "Change", "Extend", "Detach"}
 
 // referenceFunctions count the references to blocks.
 var referenceFunctions = []string{"addReference", "removeReference", "moveReferences"}

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"testing"
 
@@ -12,6 +13,11 @@ import (
 // TestReaderKeepsWhatItReads: a reader gets all of an object, even if the object was deleted and
 // the read takes longer than the grace period. The blocks are deleted after the last read.
 func TestReaderKeepsWhatItReads(t *testing.T) {
+	t.Run("few blocks", func(t *testing.T) { readDeletedObjects(t, 1) })
+	t.Run("pages of blocks", func(t *testing.T) { readDeletedObjects(t, 160) })
+}
+
+func readDeletedObjects(t *testing.T, appends int) {
 	c := start(t, Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{
 		"ozone.om.block.deleting.grace": "1s", "ozone.block.deleting.service.interval": "100ms",
 		"mini.om.undo.window":  "0s",
@@ -21,7 +27,15 @@ func TestReaderKeepsWhatItReads(t *testing.T) {
 	body := randomBody(1, 10<<20)
 	objects := map[string]client.Object{}
 	for _, key := range []string{"read", "overwritten", "unread"} {
-		do(t, "PUT", c.Endpoint()+"/bucket/"+key, body)
+		for at, size := 0, len(body)/appends; at < len(body); at += size {
+			options := client.PutOptions{WriteOffset: new(uint64(at)), Finish: func(int64) (client.Digests, error) {
+				return client.Digests{ETag: fmt.Sprintf("%032x", at)}, nil
+			}}
+			ref := client.KeyRef{BucketRef: bucket, Key: key}
+			if _, err := c.Client().PutObject(t.Context(), ref, bytes.NewReader(body[at:at+size]), options); err != nil {
+				t.Fatal(err)
+			}
+		}
 		o, err := c.Client().GetObject(t.Context(), client.KeyRef{BucketRef: bucket, Key: key}, "")
 		if err != nil {
 			t.Fatal(err)

@@ -127,6 +127,9 @@ func (m *Manager) ReplicasChanged(container uint64, added, removed []string) {
 }
 
 // Keep postpones the deletion of blocks that a client is still reading.
-func (m *Manager) Keep(blocks []*commonpb.BlockID) error {
-	return m.gc.readers.keep(blocks, time.Now())
+func (m *Manager) Keep(op *ompb.KeepBlocks) error {
+	if op.Layout != nil {
+		return m.gc.readers.keepLayout(op.Layout, time.Now())
+	}
+	return m.gc.readers.keep(op.Blocks, time.Now())
 }

@@ -86,6 +86,9 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	if !g.readers.known(now) && (!g.short || now.Sub(g.readers.since) < ShortGrace) {
 		return nil
 	}
+	if err := g.forgetLayouts(ctx, now, view); err != nil {
+		return err
+	}
 	if g.behind = room <= 0; g.behind {
 		g.skipDeadNodes()
 		return nil
@@ -109,8 +112,9 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingDelete {
 	nodes := map[uint64][]*commonpb.Node{}
 	var out []*pendingDelete
+	inLayouts := g.readers.blocksOfFreedLayouts(tx)
 	add := func(row *ompb.DeletedBlock) {
-		if g.readers.has(row, now, g.lag) || g.contradictions.keeps(tx, row) {
+		if inLayouts[idOf(row.Id)] || g.readers.has(row, now, g.lag) || g.contradictions.keeps(tx, row) {
 			g.kept = append(g.kept, row)
 			return
 		}

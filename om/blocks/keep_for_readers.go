@@ -24,8 +24,9 @@ type readers struct {
 	grace time.Duration
 	since time.Time
 
-	mu    sync.Mutex
-	until map[blockID]time.Time
+	mu      sync.Mutex
+	until   map[blockID]time.Time
+	layouts map[string]time.Time // likewise, by table.LayoutKey
 }
 
 type blockID struct{ container, local uint64 }
@@ -33,7 +34,7 @@ type blockID struct{ container, local uint64 }
 func idOf(id *commonpb.BlockID) blockID { return blockID{id.GetContainer(), id.GetLocal()} }
 
 func newReaders(grace time.Duration) *readers {
-	return &readers{grace: grace, since: time.Now(), until: map[blockID]time.Time{}}
+	return &readers{grace: grace, since: time.Now(), until: map[blockID]time.Time{}, layouts: map[string]time.Time{}}
 }
 
 // keep adds or renews blocks for the grace period.
@@ -56,6 +57,7 @@ func (r *readers) known(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.until, func(_ blockID, until time.Time) bool { return until.Before(now) })
+	maps.DeleteFunc(r.layouts, func(_ string, until time.Time) bool { return until.Before(now) })
 	return now.Sub(r.since) >= r.grace
 }
 

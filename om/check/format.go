@@ -34,6 +34,7 @@ const (
 	markerTable      = 'z'
 	versionIDTable   = 'n'
 	bodyTable        = 'y'
+	freedLayoutTable = 'F'
 	uploadTable      = 'u'
 	completedTable   = 'U'
 	completedAtTable = 'T'

@@ -139,6 +139,8 @@ func (p *pass) anyRow(key, value []byte) error {
 		return p.pastVersion(name, value)
 	case removalTable:
 		return p.removal(name, value)
+	case freedLayoutTable:
+		return p.freedLayout(name, value)
 	case uploadTable:
 		return p.upload(name, value)
 	case completedTable:

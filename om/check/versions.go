@@ -5,6 +5,7 @@ package check
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"encoding/hex"
 	"slices"
 
@@ -129,6 +130,18 @@ func (p *pass) version(v *ompb.KeyInfo, bodies [][]byte, reference []byte, name 
 		}
 	}
 	p.holdBlocks(v.Blocks, stored, reference, name)
+}
+
+// freedLayout expects the body rows that om keeps for the readers of a removed version.
+func (p *pass) freedLayout(row, value []byte) error {
+	var freed ompb.FreedLayout
+	if err := proto.Unmarshal(value, &freed); err != nil || freed.Layout.GetRows() > maxBodyRows {
+		return cmp.Or(err, errMalformed)
+	}
+	for i := range uint32(freed.Layout.GetRows()) {
+		p.expectRow(binary.BigEndian.AppendUint32(rowKey(bodyTable, row), i), nil, func() string { return "" }, nil)
+	}
+	return nil
 }
 
 // storedSize returns how many bytes of blocks an object without parts, or a part, takes.

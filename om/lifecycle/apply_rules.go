@@ -142,7 +142,7 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 		return
 	}
 	if expiration.AsksTags(x.config, &v) {
-		get := &ompb.GetKey{Ref: x.ref, Key: v.Key, VersionId: versionName(f.info)}
+		get := &ompb.GetKey{Ref: x.ref, Key: v.Key, VersionId: versionName(f.info), Paged: true}
 		resp := state.Read(tx, ompb.New(get))
 		v.Tags, v.TagsUnknown = resp.GetKey().GetKey().GetMeta().GetTags(), false
 		if verdict = expiration.Judge(x.config, &v, x.days); verdict.Action == expiration.Keep ||

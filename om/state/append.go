@@ -137,5 +137,5 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 
 // appendsAfter returns the index in k.Parts of the first part that was appended after a raft index, or -1.
 func appendsAfter(k *ompb.KeyInfo, at uint64) int {
-	return slices.IndexFunc(k.Parts, func(p *ompb.Part) bool { return p.Before.GetIndex() > at })
+	return slices.IndexFunc(k.GetParts(), func(p *ompb.Part) bool { return p.Before.GetIndex() > at })
 }

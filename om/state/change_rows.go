@@ -58,7 +58,7 @@ func (c *call) removeVersion(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInf
 	}
 	if !c.moveToPast(b, why, v, next) {
 		rows, row := rowOf(b, v)
-		rows.Delete(c.tx, row)
+		c.freeLayout(rows.Detach(c.tx, row))
 		c.removeReference(referenceOf(b, v), v.Blocks, nil)
 	}
 }

@@ -69,7 +69,7 @@ func (c *call) findExactly(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
 	if !found {
 		return nil
 	}
-	if v := table.Versions.Get(c.tx, versionRow(b, key, o)); v != nil && versionName(v) == id {
+	if v := c.load(table.Versions, versionRow(b, key, o), present); v != nil && versionName(v) == id {
 		return v
 	}
 	return nil

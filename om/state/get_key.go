@@ -2,13 +2,14 @@ package state
 
 import (
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // getKey returns a version and the nodes of its blocks, or a delete marker. The bucket and the nodes in the
 // response are shared with other responses.
 func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error) {
-	result := &ompb.KeyResult{Bucket: b, Locations: map[uint64]*ompb.Replicas{}}
+	result := &ompb.KeyResult{Bucket: b}
 	var err error
 	if r.At != nil {
 		result.Key, err = c.objectAt(b, r.Key, r.VersionId, r.At)
@@ -23,14 +24,9 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 		result.ReplicationStatus = c.replicationStatus(b, k)
 	}
 	if r.Brief && r.VersionId == "" {
-		k.Blocks, k.Parts = nil, nil
+		k.Blocks, k.Parts, k.Layout = nil, nil, nil
 	}
-	for _, block := range k.Blocks {
-		id := block.GetId().GetContainer()
-		if result.Locations[id] == nil {
-			result.Locations[id] = c.replicas(id)
-		}
-	}
+	result.Locations = c.locations(k.Blocks)
 	return &ompb.Response{Result: &ompb.Response_Key{Key: result}}, nil
 }
 
@@ -45,6 +41,17 @@ func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
 		return c.newest(b, r.Key)
 	}
 	return k
+}
+
+// locations returns the nodes of the blocks, by container.
+func (c *call) locations(blocks []*commonpb.Block) map[uint64]*ompb.Replicas {
+	locations := map[uint64]*ompb.Replicas{}
+	for _, block := range blocks {
+		if id := block.GetId().GetContainer(); locations[id] == nil {
+			locations[id] = c.replicas(id)
+		}
+	}
+	return locations
 }
 
 // replicas returns the registered nodes of a container. The nodes of an encoded container are always registered.

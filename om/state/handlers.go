@@ -61,6 +61,7 @@ var changes = newHandlers(
 	// Blocks, containers and datanodes
 	handle((*call).releaseBlocks),
 	handle((*call).forgetDeletedBlocks),
+	handle((*call).forgetLayouts),
 	handle((*call).createContainer),
 	inContainer((*call).setContainerState),
 	inContainer((*call).setContainerReplicas),
@@ -99,6 +100,8 @@ var reads = newHandlers(
 
 	// Keys and uploads
 	inSharedBucket((*call).getKey),
+	handle((*call).getLayoutBlocks),
+	handle((*call).getLayoutParts),
 	inBucket((*call).listKeys),
 	inBucket((*call).listVersions),
 	inUpload((*call).getUpload),

@@ -88,7 +88,7 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 		return
 	}
 	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
-	table.Past.Delete(c.tx, rm.row())
+	c.freeLayout(table.Past.Detach(c.tx, rm.row()))
 	table.Past.Put(c.tx, c.index, rm.row(), v)
 	h.Bytes -= whole.Size - v.Size
 	out.Bytes, out.FreedBytes = out.Bytes+whole.Size-v.Size, c.freed
@@ -237,7 +237,7 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 		return false
 	}
 	c.removeReference(p.reference(), v.Blocks, nil)
-	table.Past.Delete(c.tx, p.row())
+	c.freeLayout(table.Past.Detach(c.tx, p.row()))
 	table.Removals.Delete(c.tx, p.removalRow())
 	h.Objects, h.Bytes = h.Objects-1, h.Bytes-v.Size
 	out.Objects, out.Bytes, out.FreedBytes = out.Objects+1, out.Bytes+v.Size, c.freed

@@ -42,8 +42,8 @@ func (c *call) versionAt(b *ompb.BucketInfo, key string, at uint64) (v *ompb.Key
 
 // storedAt is like versionAt, but never reads from the source bucket of a fork.
 func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
-	if v := table.Keys.Get(c.tx, table.ObjectKey(bucket, key)); v != nil && v.CurrentSince <= at {
-		return withoutAppends(v, at)
+	if v := c.load(table.Keys, table.ObjectKey(bucket, key), at); v != nil && v.CurrentSince <= at {
+		return v
 	}
 	if at == present {
 		return nil
@@ -52,7 +52,7 @@ func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(bucket, key, at+1, 0)); ok && !isLater(it, at); ok = it.Next() {
 		if table.Past.DecodeHead(it).CurrentSince <= at {
-			return withoutAppends(table.Past.Decode(it), at)
+			return c.load(table.Past, it.Key(), at)
 		}
 	}
 	return nil

@@ -16,9 +16,6 @@ import (
 // MaxPartNumber is S3's limit.
 const MaxPartNumber = 10_000
 
-// maxPartBlocks keeps a part row well below a row's limit.
-const maxPartBlocks = 8192
-
 // upload is an upload, with the names of its rows.
 type upload struct {
 	bucket *ompb.BucketInfo
@@ -89,9 +86,9 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 	if r.Number < 1 || r.Number > MaxPartNumber {
 		return nil, ozerr.New(ozerr.InvalidArgument, "part number %d is not between 1 and %d", r.Number, MaxPartNumber)
 	}
-	if len(r.Blocks) > maxPartBlocks {
+	if len(r.Blocks) > ompb.MaxPartBlocks {
 		return nil, ozerr.New(ozerr.InvalidRequest, "part of %d blocks exceeds the limit of %d",
-			len(r.Blocks), maxPartBlocks)
+			len(r.Blocks), ompb.MaxPartBlocks)
 	}
 	err := errors.Join(checkDigests(r.Etag, r.Checksums), checkSalt(u.info.Encryption, r.Salt), u.checkEncryption())
 	if err != nil {

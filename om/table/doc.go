@@ -19,6 +19,7 @@
 //	'z' marker  bucket u64, raw key bytes                  order 16 B of the newest version, if it is a delete marker
 //	'n' version bucket u64, esc(key), id                   order 16 B of a version in 'w' whose id does not contain it
 //	'y' body    index u64, ordinal u32, chunk u32          KeyInfo with some blocks and parts
+//	'F' freed   index u64, ordinal u32                     FreedLayout: body rows that only readers still need
 //	'u' upload  bucket u64, esc(key), upload 24 B          UploadInfo, still open
 //	'U' done    bucket u64, esc(key), upload 24 B          UploadInfo, completed
 //	'T' doneAt  completed_ns u64, then the key of 'U'      empty

@@ -298,14 +298,9 @@ func window[T any](s []T, at int) []T {
 
 // Delete removes a version and its body rows, if it exists.
 func (k KeyTable) Delete(t *Txn, row []byte) {
-	var b body
-	if !t.get(k.rows.key(row), func(v []byte) (err error) { _, b, _, err = split(v); return err }) {
-		return
+	if k.Has(t, row) {
+		DeleteLayout(t, k.Detach(t, row))
 	}
-	for c := range b.chunks {
-		bodyRows.Delete(t, b.key(c))
-	}
-	k.rows.Delete(t, row)
 }
 
 // Move moves a version, which must exist, to a row of another table. Its body rows stay in their place.

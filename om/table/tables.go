@@ -38,6 +38,9 @@ var (
 	Usage      = decodedOf[ompb.Usage]('q')
 )
 
+// FreedLayouts lists the body rows that have outlived their versions, in rows named by LayoutKey.
+var FreedLayouts = rowsOf[ompb.FreedLayout]('F')
+
 // The tables of the history, besides Past below.
 var (
 	Removals       = rowsOf[ompb.Removal]('H')

@@ -749,7 +749,7 @@ type isCounterMend_Row interface {
 }
 
 type CounterMend_Usage struct {
-	Usage []byte `protobuf:"bytes,1,opt,name=usage,proto3,oneof"`
+	Usage []byte `protobuf:"bytes,1,opt,name=usage,proto3,oneof"` // the row key; after the prefix "m", bytes is for Usage.metadata_bytes
 }
 
 type CounterMend_History struct {

@@ -84,7 +84,6 @@ func TestClearAbove(t *testing.T) {
 	}
 }
 
-// No field has the option (level) yet, so this test declares one.
 func TestLevelOption(t *testing.T) {
 	options := &descriptorpb.FieldOptions{}
 	proto.SetExtension(options, E_Level, uint32(2))

@@ -137,7 +137,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103, 0}
 }
 
 type Problem_Severity int32
@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157, 0}
 }
 
 type Request struct {
@@ -343,6 +343,8 @@ type Request struct {
 	//	*Request_FinishUnsent
 	//	*Request_CommitKey
 	//	*Request_GetKey
+	//	*Request_GetLayoutBlocks
+	//	*Request_GetLayoutParts
 	//	*Request_ListKeys
 	//	*Request_DeleteKeys
 	//	*Request_CopyKey
@@ -386,6 +388,7 @@ type Request struct {
 	//	*Request_CreateContainer
 	//	*Request_SetContainerState
 	//	*Request_RegisterNode
+	//	*Request_ForgetLayouts
 	//	*Request_ForgetDeletedBlocks
 	//	*Request_PruneResults
 	//	*Request_InitCluster
@@ -731,6 +734,24 @@ func (x *Request) GetGetKey() *GetKey {
 	if x != nil {
 		if x, ok := x.Op.(*Request_GetKey); ok {
 			return x.GetKey
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetGetLayoutBlocks() *GetLayoutBlocks {
+	if x != nil {
+		if x, ok := x.Op.(*Request_GetLayoutBlocks); ok {
+			return x.GetLayoutBlocks
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetGetLayoutParts() *GetLayoutParts {
+	if x != nil {
+		if x, ok := x.Op.(*Request_GetLayoutParts); ok {
+			return x.GetLayoutParts
 		}
 	}
 	return nil
@@ -1118,6 +1139,15 @@ func (x *Request) GetRegisterNode() *RegisterNode {
 	if x != nil {
 		if x, ok := x.Op.(*Request_RegisterNode); ok {
 			return x.RegisterNode
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetForgetLayouts() *ForgetLayouts {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ForgetLayouts); ok {
+			return x.ForgetLayouts
 		}
 	}
 	return nil
@@ -1659,6 +1689,14 @@ type Request_GetKey struct {
 	GetKey *GetKey `protobuf:"bytes,31,opt,name=get_key,json=getKey,proto3,oneof"`
 }
 
+type Request_GetLayoutBlocks struct {
+	GetLayoutBlocks *GetLayoutBlocks `protobuf:"bytes,1540,opt,name=get_layout_blocks,json=getLayoutBlocks,proto3,oneof"`
+}
+
+type Request_GetLayoutParts struct {
+	GetLayoutParts *GetLayoutParts `protobuf:"bytes,1541,opt,name=get_layout_parts,json=getLayoutParts,proto3,oneof"`
+}
+
 type Request_ListKeys struct {
 	ListKeys *ListKeys `protobuf:"bytes,32,opt,name=list_keys,json=listKeys,proto3,oneof"`
 }
@@ -1829,6 +1867,10 @@ type Request_SetContainerState struct {
 
 type Request_RegisterNode struct {
 	RegisterNode *RegisterNode `protobuf:"bytes,83,opt,name=register_node,json=registerNode,proto3,oneof"`
+}
+
+type Request_ForgetLayouts struct {
+	ForgetLayouts *ForgetLayouts `protobuf:"bytes,1542,opt,name=forget_layouts,json=forgetLayouts,proto3,oneof"`
 }
 
 type Request_ForgetDeletedBlocks struct {
@@ -2071,6 +2113,10 @@ func (*Request_CommitKey) isRequest_Op() {}
 
 func (*Request_GetKey) isRequest_Op() {}
 
+func (*Request_GetLayoutBlocks) isRequest_Op() {}
+
+func (*Request_GetLayoutParts) isRequest_Op() {}
+
 func (*Request_ListKeys) isRequest_Op() {}
 
 func (*Request_DeleteKeys) isRequest_Op() {}
@@ -2156,6 +2202,8 @@ func (*Request_CreateContainer) isRequest_Op() {}
 func (*Request_SetContainerState) isRequest_Op() {}
 
 func (*Request_RegisterNode) isRequest_Op() {}
+
+func (*Request_ForgetLayouts) isRequest_Op() {}
 
 func (*Request_ForgetDeletedBlocks) isRequest_Op() {}
 
@@ -2353,6 +2401,8 @@ type Response struct {
 	//	*Response_Ids
 	//	*Response_Container
 	//	*Response_ContainerBlocks
+	//	*Response_BlockPage
+	//	*Response_PartPage
 	//	*Response_Replication
 	//	*Response_Group
 	//	*Response_Backup
@@ -2620,6 +2670,24 @@ func (x *Response) GetContainerBlocks() *ContainerBlocks {
 	if x != nil {
 		if x, ok := x.Result.(*Response_ContainerBlocks); ok {
 			return x.ContainerBlocks
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetBlockPage() *BlockPage {
+	if x != nil {
+		if x, ok := x.Result.(*Response_BlockPage); ok {
+			return x.BlockPage
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetPartPage() *PartPage {
+	if x != nil {
+		if x, ok := x.Result.(*Response_PartPage); ok {
+			return x.PartPage
 		}
 	}
 	return nil
@@ -2942,6 +3010,14 @@ type Response_ContainerBlocks struct {
 	ContainerBlocks *ContainerBlocks `protobuf:"bytes,82,opt,name=container_blocks,json=containerBlocks,proto3,oneof"`
 }
 
+type Response_BlockPage struct {
+	BlockPage *BlockPage `protobuf:"bytes,1540,opt,name=block_page,json=blockPage,proto3,oneof"`
+}
+
+type Response_PartPage struct {
+	PartPage *PartPage `protobuf:"bytes,1541,opt,name=part_page,json=partPage,proto3,oneof"`
+}
+
 type Response_Replication struct {
 	Replication *ReplicationReport `protobuf:"bytes,83,opt,name=replication,proto3,oneof"`
 }
@@ -3085,6 +3161,10 @@ func (*Response_Ids) isResponse_Result() {}
 func (*Response_Container) isResponse_Result() {}
 
 func (*Response_ContainerBlocks) isResponse_Result() {}
+
+func (*Response_BlockPage) isResponse_Result() {}
+
+func (*Response_PartPage) isResponse_Result() {}
 
 func (*Response_Replication) isResponse_Result() {}
 
@@ -4077,10 +4157,11 @@ func (x *BucketInfo) GetCreatedBy() string {
 // limits. The row of the cluster has the progress of CountUsage.
 type Usage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`                                   // sizes of all versions and of the parts of open uploads
-	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                               // all versions, without delete markers
-	QuotaBytes    uint64                 `protobuf:"varint,3,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`       // 0: no limit
-	QuotaObjects  uint64                 `protobuf:"varint,4,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"` // 0: no limit
+	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`                                      // sizes of all versions and of the parts of open uploads
+	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`                                  // all versions, without delete markers
+	QuotaBytes    uint64                 `protobuf:"varint,3,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`          // 0: no limit
+	QuotaObjects  uint64                 `protobuf:"varint,4,opt,name=quota_objects,json=quotaObjects,proto3" json:"quota_objects,omitempty"`    // 0: no limit
+	MetadataBytes uint64                 `protobuf:"varint,5,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"` // estimated size of the rows of versions, delete markers, open uploads and parts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4139,6 +4220,13 @@ func (x *Usage) GetQuotaBytes() uint64 {
 func (x *Usage) GetQuotaObjects() uint64 {
 	if x != nil {
 		return x.QuotaObjects
+	}
+	return 0
+}
+
+func (x *Usage) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
 	}
 	return 0
 }
@@ -5988,6 +6076,7 @@ type KeyInfo struct {
 	Replicated   bool                   `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"`                          // with imported: by replication, and not by an import
 	ForeignEtag  bool                   `protobuf:"varint,42,opt,name=foreign_etag,json=foreignEtag,proto3" json:"foreign_etag,omitempty"`      // another store has chosen the ETag, so it need not follow from the bytes
 	Appends      *Appends               `protobuf:"bytes,23,opt,name=appends,proto3" json:"appends,omitempty"`                                  // unset: nothing was added to this version
+	Layout       *Layout                `protobuf:"bytes,43,opt,name=layout,proto3" json:"layout,omitempty"`                                    // in responses to a paged GetKey only: stands for long lists of blocks and parts
 	// Identity: a number that no other version of the bucket has ever had. A fork inherits it.
 	Serial uint64 `protobuf:"varint,15,opt,name=serial,proto3" json:"serial,omitempty"`
 	// Order among the versions of the key: the date of a copy from another store, and otherwise a time after that of
@@ -6007,6 +6096,7 @@ type KeyInfo struct {
 	ByUndo          bool          `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
 	AddedBy         string        `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who first added it to its key; "": the writer
 	FormerId        string        `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                       // the id that another version had taken when an undo put this one back
+	MetadataBytes   uint64        `protobuf:"varint,44,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`       // what the version has added to Usage.metadata_bytes
 	LockChanges     []*LockChange `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -6203,6 +6293,13 @@ func (x *KeyInfo) GetAppends() *Appends {
 	return nil
 }
 
+func (x *KeyInfo) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
 func (x *KeyInfo) GetSerial() uint64 {
 	if x != nil {
 		return x.Serial
@@ -6292,6 +6389,13 @@ func (x *KeyInfo) GetFormerId() string {
 		return x.FormerId
 	}
 	return ""
+}
+
+func (x *KeyInfo) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
+	}
+	return 0
 }
 
 func (x *KeyInfo) GetLockChanges() []*LockChange {
@@ -6839,6 +6943,7 @@ type GetKey struct {
 	ExpectedOwner string                 `protobuf:"bytes,3,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
 	VersionId     string                 `protobuf:"bytes,4,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
 	Brief         bool                   `protobuf:"varint,5,opt,name=brief,proto3" json:"brief,omitempty"` // without blocks and parts; not with a version_id
+	Paged         bool                   `protobuf:"varint,6,opt,name=paged,proto3" json:"paged,omitempty"` // the caller understands KeyInfo.layout
 	At            *At                    `protobuf:"bytes,220,opt,name=at,proto3" json:"at,omitempty"`      // the version that was current then, never a delete marker; not with a version_id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6905,6 +7010,13 @@ func (x *GetKey) GetVersionId() string {
 func (x *GetKey) GetBrief() bool {
 	if x != nil {
 		return x.Brief
+	}
+	return false
+}
+
+func (x *GetKey) GetPaged() bool {
+	if x != nil {
+		return x.Paged
 	}
 	return false
 }
@@ -7054,6 +7166,540 @@ func (x *Replicas) GetEncoding() *commonpb.Encoding {
 	return nil
 }
 
+// Layout names the lists of blocks and parts of a version that are too long for its row. The lists only grow at their
+// ends, and stay for as long as the blocks after the version is removed. So all pages belong to the same content.
+type Layout struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // with the ordinal: the name of the body rows
+	Ordinal       uint32                 `protobuf:"varint,2,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
+	Rows          uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
+	FirstBlock    *commonpb.BlockID      `protobuf:"bytes,4,opt,name=first_block,json=firstBlock,proto3" json:"first_block,omitempty"`  // a restored om can use a name again, but not the id of a block
+	StoredSize    uint64                 `protobuf:"varint,5,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"` // bytes of the version's blocks
+	Parts         uint32                 `protobuf:"varint,6,opt,name=parts,proto3" json:"parts,omitempty"`                             // how many parts the version has
+	LastPart      uint32                 `protobuf:"varint,7,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`       // number of the last part
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Layout) Reset() {
+	*x = Layout{}
+	mi := &file_ompb_om_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Layout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Layout) ProtoMessage() {}
+
+func (x *Layout) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Layout.ProtoReflect.Descriptor instead.
+func (*Layout) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Layout) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Layout) GetOrdinal() uint32 {
+	if x != nil {
+		return x.Ordinal
+	}
+	return 0
+}
+
+func (x *Layout) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *Layout) GetFirstBlock() *commonpb.BlockID {
+	if x != nil {
+		return x.FirstBlock
+	}
+	return nil
+}
+
+func (x *Layout) GetStoredSize() uint64 {
+	if x != nil {
+		return x.StoredSize
+	}
+	return 0
+}
+
+func (x *Layout) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
+func (x *Layout) GetLastPart() uint32 {
+	if x != nil {
+		return x.LastPart
+	}
+	return 0
+}
+
+// GetLayoutBlocks returns the first blocks of a range of stored bytes. KEY_NOT_FOUND: the layout is gone.
+type GetLayoutBlocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Layout        *Layout                `protobuf:"bytes,1,opt,name=layout,proto3" json:"layout,omitempty"`
+	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`        // exclusive
+	Resume        *LayoutRow             `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"` // of an earlier page; it saves the search from the beginning
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLayoutBlocks) Reset() {
+	*x = GetLayoutBlocks{}
+	mi := &file_ompb_om_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLayoutBlocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLayoutBlocks) ProtoMessage() {}
+
+func (x *GetLayoutBlocks) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLayoutBlocks.ProtoReflect.Descriptor instead.
+func (*GetLayoutBlocks) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *GetLayoutBlocks) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
+func (x *GetLayoutBlocks) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *GetLayoutBlocks) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *GetLayoutBlocks) GetResume() *LayoutRow {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
+type LayoutRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Row           uint64                 `protobuf:"varint,1,opt,name=row,proto3" json:"row,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // stored bytes before the row
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LayoutRow) Reset() {
+	*x = LayoutRow{}
+	mi := &file_ompb_om_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LayoutRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LayoutRow) ProtoMessage() {}
+
+func (x *LayoutRow) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LayoutRow.ProtoReflect.Descriptor instead.
+func (*LayoutRow) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *LayoutRow) GetRow() uint64 {
+	if x != nil {
+		return x.Row
+	}
+	return 0
+}
+
+func (x *LayoutRow) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+type BlockPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Blocks        []*commonpb.Block      `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	Locations     map[uint64]*Replicas   `protobuf:"bytes,2,rep,name=locations,proto3" json:"locations,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in KeyResult
+	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`                                                                                 // stored bytes before the page
+	Resume        *LayoutRow             `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockPage) Reset() {
+	*x = BlockPage{}
+	mi := &file_ompb_om_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockPage) ProtoMessage() {}
+
+func (x *BlockPage) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockPage.ProtoReflect.Descriptor instead.
+func (*BlockPage) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *BlockPage) GetBlocks() []*commonpb.Block {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
+func (x *BlockPage) GetLocations() map[uint64]*Replicas {
+	if x != nil {
+		return x.Locations
+	}
+	return nil
+}
+
+func (x *BlockPage) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *BlockPage) GetResume() *LayoutRow {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
+// GetLayoutParts returns the first parts after a part number. KEY_NOT_FOUND: the layout is gone.
+type GetLayoutParts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Layout        *Layout                `protobuf:"bytes,1,opt,name=layout,proto3" json:"layout,omitempty"`
+	After         uint32                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	From          uint64                 `protobuf:"varint,4,opt,name=from,proto3" json:"from,omitempty"`            // only the parts that overlap this range of plain bytes
+	To            uint64                 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`                // exclusive; 0: there is no range
+	Encryption    *Encryption            `protobuf:"bytes,6,opt,name=encryption,proto3" json:"encryption,omitempty"` // of the version, for PartPage.stored_offset
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLayoutParts) Reset() {
+	*x = GetLayoutParts{}
+	mi := &file_ompb_om_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLayoutParts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLayoutParts) ProtoMessage() {}
+
+func (x *GetLayoutParts) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLayoutParts.ProtoReflect.Descriptor instead.
+func (*GetLayoutParts) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *GetLayoutParts) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
+func (x *GetLayoutParts) GetAfter() uint32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *GetLayoutParts) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *GetLayoutParts) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *GetLayoutParts) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *GetLayoutParts) GetEncryption() *Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+type PartPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Parts         []*Part                `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`                                 // plain bytes before the page
+	StoredOffset  uint64                 `protobuf:"varint,3,opt,name=stored_offset,json=storedOffset,proto3" json:"stored_offset,omitempty"` // stored bytes before the page
+	Truncated     bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartPage) Reset() {
+	*x = PartPage{}
+	mi := &file_ompb_om_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartPage) ProtoMessage() {}
+
+func (x *PartPage) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartPage.ProtoReflect.Descriptor instead.
+func (*PartPage) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *PartPage) GetParts() []*Part {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *PartPage) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *PartPage) GetStoredOffset() uint64 {
+	if x != nil {
+		return x.StoredOffset
+	}
+	return 0
+}
+
+func (x *PartPage) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// FreedLayout is the row of a layout whose version has been removed.
+type FreedLayout struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Layout        *Layout                `protobuf:"bytes,1,opt,name=layout,proto3" json:"layout,omitempty"`
+	FreedNs       int64                  `protobuf:"varint,2,opt,name=freed_ns,json=freedNs,proto3" json:"freed_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FreedLayout) Reset() {
+	*x = FreedLayout{}
+	mi := &file_ompb_om_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FreedLayout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FreedLayout) ProtoMessage() {}
+
+func (x *FreedLayout) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FreedLayout.ProtoReflect.Descriptor instead.
+func (*FreedLayout) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *FreedLayout) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
+func (x *FreedLayout) GetFreedNs() int64 {
+	if x != nil {
+		return x.FreedNs
+	}
+	return 0
+}
+
+// ForgetLayouts deletes freed layouts that no client reads any more.
+type ForgetLayouts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Layouts       []*Layout              `protobuf:"bytes,1,rep,name=layouts,proto3" json:"layouts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetLayouts) Reset() {
+	*x = ForgetLayouts{}
+	mi := &file_ompb_om_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetLayouts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetLayouts) ProtoMessage() {}
+
+func (x *ForgetLayouts) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetLayouts.ProtoReflect.Descriptor instead.
+func (*ForgetLayouts) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *ForgetLayouts) GetLayouts() []*Layout {
+	if x != nil {
+		return x.Layouts
+	}
+	return nil
+}
+
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
@@ -7070,7 +7716,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7728,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7741,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{47}
+	return file_ompb_om_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListKeys) GetRef() *BucketRef {
@@ -7168,7 +7814,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7180,7 +7826,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7193,7 +7839,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+	return file_ompb_om_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *KeyList) GetKeys() []*KeyInfo {
@@ -7241,7 +7887,7 @@ type ListVersions struct {
 
 func (x *ListVersions) Reset() {
 	*x = ListVersions{}
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7253,7 +7899,7 @@ func (x *ListVersions) String() string {
 func (*ListVersions) ProtoMessage() {}
 
 func (x *ListVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7266,7 +7912,7 @@ func (x *ListVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
 func (*ListVersions) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+	return file_ompb_om_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListVersions) GetRef() *BucketRef {
@@ -7338,7 +7984,7 @@ type VersionList struct {
 
 func (x *VersionList) Reset() {
 	*x = VersionList{}
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7350,7 +7996,7 @@ func (x *VersionList) String() string {
 func (*VersionList) ProtoMessage() {}
 
 func (x *VersionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7363,7 +8009,7 @@ func (x *VersionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionList.ProtoReflect.Descriptor instead.
 func (*VersionList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+	return file_ompb_om_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *VersionList) GetVersions() []*KeyInfo {
@@ -7413,7 +8059,7 @@ type DeleteKeys struct {
 
 func (x *DeleteKeys) Reset() {
 	*x = DeleteKeys{}
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7425,7 +8071,7 @@ func (x *DeleteKeys) String() string {
 func (*DeleteKeys) ProtoMessage() {}
 
 func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7438,7 +8084,7 @@ func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeys.ProtoReflect.Descriptor instead.
 func (*DeleteKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+	return file_ompb_om_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeleteKeys) GetRef() *BucketRef {
@@ -7489,7 +8135,7 @@ type KeyToDelete struct {
 
 func (x *KeyToDelete) Reset() {
 	*x = KeyToDelete{}
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7501,7 +8147,7 @@ func (x *KeyToDelete) String() string {
 func (*KeyToDelete) ProtoMessage() {}
 
 func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7514,7 +8160,7 @@ func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToDelete.ProtoReflect.Descriptor instead.
 func (*KeyToDelete) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+	return file_ompb_om_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *KeyToDelete) GetKey() string {
@@ -7596,7 +8242,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +8254,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +8267,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+	return file_ompb_om_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -7644,7 +8290,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7656,7 +8302,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7669,7 +8315,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+	return file_ompb_om_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeleteResult) GetError() *commonpb.Error {
@@ -7736,7 +8382,7 @@ type CopyKey struct {
 
 func (x *CopyKey) Reset() {
 	*x = CopyKey{}
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7748,7 +8394,7 @@ func (x *CopyKey) String() string {
 func (*CopyKey) ProtoMessage() {}
 
 func (x *CopyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7761,7 +8407,7 @@ func (x *CopyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyKey.ProtoReflect.Descriptor instead.
 func (*CopyKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{55}
+	return file_ompb_om_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CopyKey) GetSource() *BucketRef {
@@ -7908,7 +8554,7 @@ type RenameKey struct {
 
 func (x *RenameKey) Reset() {
 	*x = RenameKey{}
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +8566,7 @@ func (x *RenameKey) String() string {
 func (*RenameKey) ProtoMessage() {}
 
 func (x *RenameKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +8579,7 @@ func (x *RenameKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameKey.ProtoReflect.Descriptor instead.
 func (*RenameKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{56}
+	return file_ompb_om_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RenameKey) GetRef() *BucketRef {
@@ -8006,7 +8652,7 @@ type SetKeyTags struct {
 
 func (x *SetKeyTags) Reset() {
 	*x = SetKeyTags{}
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8018,7 +8664,7 @@ func (x *SetKeyTags) String() string {
 func (*SetKeyTags) ProtoMessage() {}
 
 func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8031,7 +8677,7 @@ func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyTags.ProtoReflect.Descriptor instead.
 func (*SetKeyTags) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{57}
+	return file_ompb_om_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetKeyTags) GetRef() *BucketRef {
@@ -8090,7 +8736,7 @@ type SetKeyACL struct {
 
 func (x *SetKeyACL) Reset() {
 	*x = SetKeyACL{}
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8102,7 +8748,7 @@ func (x *SetKeyACL) String() string {
 func (*SetKeyACL) ProtoMessage() {}
 
 func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8115,7 +8761,7 @@ func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyACL.ProtoReflect.Descriptor instead.
 func (*SetKeyACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{58}
+	return file_ompb_om_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetKeyACL) GetRef() *BucketRef {
@@ -8179,7 +8825,7 @@ type SetKeyLock struct {
 
 func (x *SetKeyLock) Reset() {
 	*x = SetKeyLock{}
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8837,7 @@ func (x *SetKeyLock) String() string {
 func (*SetKeyLock) ProtoMessage() {}
 
 func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8850,7 @@ func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyLock.ProtoReflect.Descriptor instead.
 func (*SetKeyLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{59}
+	return file_ompb_om_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SetKeyLock) GetRef() *BucketRef {
@@ -8305,7 +8951,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8317,7 +8963,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8330,7 +8976,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{60}
+	return file_ompb_om_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CreateUpload) GetRef() *BucketRef {
@@ -8446,13 +9092,14 @@ type UploadInfo struct {
 	VersionId       string      `protobuf:"bytes,170,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`                   // likewise
 	Initiator       string      `protobuf:"bytes,172,opt,name=initiator,proto3" json:"initiator,omitempty"`                                    // likewise
 	CreatedBy       *Author     `protobuf:"bytes,17,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	MetadataBytes   uint64      `protobuf:"varint,18,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"` // as in KeyInfo, without the parts
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8464,7 +9111,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8477,7 +9124,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{61}
+	return file_ompb_om_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *UploadInfo) GetUploadId() string {
@@ -8613,6 +9260,13 @@ func (x *UploadInfo) GetCreatedBy() *Author {
 	return nil
 }
 
+func (x *UploadInfo) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
+	}
+	return 0
+}
+
 type GetUpload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
@@ -8625,7 +9279,7 @@ type GetUpload struct {
 
 func (x *GetUpload) Reset() {
 	*x = GetUpload{}
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8637,7 +9291,7 @@ func (x *GetUpload) String() string {
 func (*GetUpload) ProtoMessage() {}
 
 func (x *GetUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8650,7 +9304,7 @@ func (x *GetUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpload.ProtoReflect.Descriptor instead.
 func (*GetUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{62}
+	return file_ompb_om_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetUpload) GetRef() *BucketRef {
@@ -8700,7 +9354,7 @@ type CommitPart struct {
 
 func (x *CommitPart) Reset() {
 	*x = CommitPart{}
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8712,7 +9366,7 @@ func (x *CommitPart) String() string {
 func (*CommitPart) ProtoMessage() {}
 
 func (x *CommitPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8725,7 +9379,7 @@ func (x *CommitPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPart.ProtoReflect.Descriptor instead.
 func (*CommitPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{63}
+	return file_ompb_om_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CommitPart) GetRef() *BucketRef {
@@ -8814,13 +9468,14 @@ type PartInfo struct {
 	Blocks        []*commonpb.Block      `protobuf:"bytes,5,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	ModifiedNs    int64                  `protobuf:"varint,6,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"`
 	Salt          []byte                 `protobuf:"bytes,7,opt,name=salt,proto3" json:"salt,omitempty"`
+	MetadataBytes uint64                 `protobuf:"varint,8,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"` // as in KeyInfo
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartInfo) Reset() {
 	*x = PartInfo{}
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8832,7 +9487,7 @@ func (x *PartInfo) String() string {
 func (*PartInfo) ProtoMessage() {}
 
 func (x *PartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8845,7 +9500,7 @@ func (x *PartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartInfo.ProtoReflect.Descriptor instead.
 func (*PartInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{64}
+	return file_ompb_om_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PartInfo) GetNumber() uint32 {
@@ -8897,6 +9552,13 @@ func (x *PartInfo) GetSalt() []byte {
 	return nil
 }
 
+func (x *PartInfo) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
+	}
+	return 0
+}
+
 type ListParts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
@@ -8911,7 +9573,7 @@ type ListParts struct {
 
 func (x *ListParts) Reset() {
 	*x = ListParts{}
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8923,7 +9585,7 @@ func (x *ListParts) String() string {
 func (*ListParts) ProtoMessage() {}
 
 func (x *ListParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8936,7 +9598,7 @@ func (x *ListParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParts.ProtoReflect.Descriptor instead.
 func (*ListParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{65}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListParts) GetRef() *BucketRef {
@@ -8992,7 +9654,7 @@ type PartList struct {
 
 func (x *PartList) Reset() {
 	*x = PartList{}
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9004,7 +9666,7 @@ func (x *PartList) String() string {
 func (*PartList) ProtoMessage() {}
 
 func (x *PartList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9017,7 +9679,7 @@ func (x *PartList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartList.ProtoReflect.Descriptor instead.
 func (*PartList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{66}
+	return file_ompb_om_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PartList) GetParts() []*PartInfo {
@@ -9060,7 +9722,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9072,7 +9734,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9085,7 +9747,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{67}
+	return file_ompb_om_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CompleteUpload) GetRef() *BucketRef {
@@ -9177,7 +9839,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9189,7 +9851,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9202,7 +9864,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{68}
+	return file_ompb_om_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AbortUpload) GetRef() *BucketRef {
@@ -9248,7 +9910,7 @@ type ListUploads struct {
 
 func (x *ListUploads) Reset() {
 	*x = ListUploads{}
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9260,7 +9922,7 @@ func (x *ListUploads) String() string {
 func (*ListUploads) ProtoMessage() {}
 
 func (x *ListUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9273,7 +9935,7 @@ func (x *ListUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploads.ProtoReflect.Descriptor instead.
 func (*ListUploads) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{69}
+	return file_ompb_om_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListUploads) GetRef() *BucketRef {
@@ -9338,7 +10000,7 @@ type UploadList struct {
 
 func (x *UploadList) Reset() {
 	*x = UploadList{}
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9350,7 +10012,7 @@ func (x *UploadList) String() string {
 func (*UploadList) ProtoMessage() {}
 
 func (x *UploadList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9363,7 +10025,7 @@ func (x *UploadList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadList.ProtoReflect.Descriptor instead.
 func (*UploadList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{70}
+	return file_ompb_om_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UploadList) GetUploads() []*UploadInfo {
@@ -9422,7 +10084,7 @@ type AllocateBlocks struct {
 
 func (x *AllocateBlocks) Reset() {
 	*x = AllocateBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9434,7 +10096,7 @@ func (x *AllocateBlocks) String() string {
 func (*AllocateBlocks) ProtoMessage() {}
 
 func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9447,7 +10109,7 @@ func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateBlocks.ProtoReflect.Descriptor instead.
 func (*AllocateBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71}
+	return file_ompb_om_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AllocateBlocks) GetCount() uint32 {
@@ -9526,7 +10188,7 @@ type BlockLeases struct {
 
 func (x *BlockLeases) Reset() {
 	*x = BlockLeases{}
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9538,7 +10200,7 @@ func (x *BlockLeases) String() string {
 func (*BlockLeases) ProtoMessage() {}
 
 func (x *BlockLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9551,7 +10213,7 @@ func (x *BlockLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLeases.ProtoReflect.Descriptor instead.
 func (*BlockLeases) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{72}
+	return file_ompb_om_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *BlockLeases) GetLeases() []*BlockLease {
@@ -9602,7 +10264,7 @@ type BlockLease struct {
 
 func (x *BlockLease) Reset() {
 	*x = BlockLease{}
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9614,7 +10276,7 @@ func (x *BlockLease) String() string {
 func (*BlockLease) ProtoMessage() {}
 
 func (x *BlockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9627,7 +10289,7 @@ func (x *BlockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLease.ProtoReflect.Descriptor instead.
 func (*BlockLease) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73}
+	return file_ompb_om_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *BlockLease) GetId() *commonpb.BlockID {
@@ -9678,7 +10340,7 @@ type ReportBadReplica struct {
 
 func (x *ReportBadReplica) Reset() {
 	*x = ReportBadReplica{}
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9690,7 +10352,7 @@ func (x *ReportBadReplica) String() string {
 func (*ReportBadReplica) ProtoMessage() {}
 
 func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9703,7 +10365,7 @@ func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBadReplica.ProtoReflect.Descriptor instead.
 func (*ReportBadReplica) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{74}
+	return file_ompb_om_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReportBadReplica) GetBlock() *commonpb.BlockID {
@@ -9739,13 +10401,14 @@ func (x *ReportBadReplica) GetCloseContainer() bool {
 type KeepBlocks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Blocks        []*commonpb.BlockID    `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	Layout        *Layout                `protobuf:"bytes,2,opt,name=layout,proto3" json:"layout,omitempty"` // in place of blocks: keeps the layout and all its blocks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeepBlocks) Reset() {
 	*x = KeepBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9757,7 +10420,7 @@ func (x *KeepBlocks) String() string {
 func (*KeepBlocks) ProtoMessage() {}
 
 func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9770,12 +10433,19 @@ func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepBlocks.ProtoReflect.Descriptor instead.
 func (*KeepBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{75}
+	return file_ompb_om_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *KeepBlocks) GetBlocks() []*commonpb.BlockID {
 	if x != nil {
 		return x.Blocks
+	}
+	return nil
+}
+
+func (x *KeepBlocks) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
 	}
 	return nil
 }
@@ -9791,7 +10461,7 @@ type ReleaseBlocks struct {
 
 func (x *ReleaseBlocks) Reset() {
 	*x = ReleaseBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9803,7 +10473,7 @@ func (x *ReleaseBlocks) String() string {
 func (*ReleaseBlocks) ProtoMessage() {}
 
 func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9816,7 +10486,7 @@ func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBlocks.ProtoReflect.Descriptor instead.
 func (*ReleaseBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{76}
+	return file_ompb_om_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ReleaseBlocks) GetBlocks() []*commonpb.Block {
@@ -9859,7 +10529,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9871,7 +10541,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9884,7 +10554,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{77}
+	return file_ompb_om_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ContainerInfo) GetId() uint64 {
@@ -10024,7 +10694,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10036,7 +10706,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10049,7 +10719,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{78}
+	return file_ompb_om_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReplicaInfo) GetNode() string {
@@ -10124,7 +10794,7 @@ type GetContainer struct {
 
 func (x *GetContainer) Reset() {
 	*x = GetContainer{}
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10136,7 +10806,7 @@ func (x *GetContainer) String() string {
 func (*GetContainer) ProtoMessage() {}
 
 func (x *GetContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10149,7 +10819,7 @@ func (x *GetContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContainer.ProtoReflect.Descriptor instead.
 func (*GetContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{79}
+	return file_ompb_om_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *GetContainer) GetContainer() uint64 {
@@ -10168,7 +10838,7 @@ type CloseContainerNow struct {
 
 func (x *CloseContainerNow) Reset() {
 	*x = CloseContainerNow{}
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10180,7 +10850,7 @@ func (x *CloseContainerNow) String() string {
 func (*CloseContainerNow) ProtoMessage() {}
 
 func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10193,7 +10863,7 @@ func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainerNow.ProtoReflect.Descriptor instead.
 func (*CloseContainerNow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{80}
+	return file_ompb_om_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CloseContainerNow) GetContainer() uint64 {
@@ -10216,7 +10886,7 @@ type ListContainerBlocks struct {
 
 func (x *ListContainerBlocks) Reset() {
 	*x = ListContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10228,7 +10898,7 @@ func (x *ListContainerBlocks) String() string {
 func (*ListContainerBlocks) ProtoMessage() {}
 
 func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10241,7 +10911,7 @@ func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ListContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{81}
+	return file_ompb_om_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListContainerBlocks) GetContainer() uint64 {
@@ -10278,7 +10948,7 @@ type ContainerBlocks struct {
 
 func (x *ContainerBlocks) Reset() {
 	*x = ContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10290,7 +10960,7 @@ func (x *ContainerBlocks) String() string {
 func (*ContainerBlocks) ProtoMessage() {}
 
 func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10303,7 +10973,7 @@ func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{82}
+	return file_ompb_om_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ContainerBlocks) GetContainer() *ContainerInfo {
@@ -10354,7 +11024,7 @@ type ContainerBlock struct {
 
 func (x *ContainerBlock) Reset() {
 	*x = ContainerBlock{}
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10366,7 +11036,7 @@ func (x *ContainerBlock) String() string {
 func (*ContainerBlock) ProtoMessage() {}
 
 func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10379,7 +11049,7 @@ func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlock.ProtoReflect.Descriptor instead.
 func (*ContainerBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{83}
+	return file_ompb_om_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ContainerBlock) GetLocal() uint64 {
@@ -10427,7 +11097,7 @@ type GetReplication struct {
 
 func (x *GetReplication) Reset() {
 	*x = GetReplication{}
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10439,7 +11109,7 @@ func (x *GetReplication) String() string {
 func (*GetReplication) ProtoMessage() {}
 
 func (x *GetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10452,7 +11122,7 @@ func (x *GetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReplication.ProtoReflect.Descriptor instead.
 func (*GetReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{84}
+	return file_ompb_om_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetReplication) GetPlan() *Plan {
@@ -10473,7 +11143,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10485,7 +11155,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10498,7 +11168,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{85}
+	return file_ompb_om_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Plan) GetNodeStates() map[string]string {
@@ -10533,7 +11203,7 @@ type PlannedStep struct {
 
 func (x *PlannedStep) Reset() {
 	*x = PlannedStep{}
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10545,7 +11215,7 @@ func (x *PlannedStep) String() string {
 func (*PlannedStep) ProtoMessage() {}
 
 func (x *PlannedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10558,7 +11228,7 @@ func (x *PlannedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedStep.ProtoReflect.Descriptor instead.
 func (*PlannedStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{86}
+	return file_ompb_om_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PlannedStep) GetWhat() string {
@@ -10643,7 +11313,7 @@ type ReplicationReport struct {
 
 func (x *ReplicationReport) Reset() {
 	*x = ReplicationReport{}
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10655,7 +11325,7 @@ func (x *ReplicationReport) String() string {
 func (*ReplicationReport) ProtoMessage() {}
 
 func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10668,7 +11338,7 @@ func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationReport.ProtoReflect.Descriptor instead.
 func (*ReplicationReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{87}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReplicationReport) GetRunning() bool {
@@ -10774,7 +11444,7 @@ type EncodingReport struct {
 
 func (x *EncodingReport) Reset() {
 	*x = EncodingReport{}
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10786,7 +11456,7 @@ func (x *EncodingReport) String() string {
 func (*EncodingReport) ProtoMessage() {}
 
 func (x *EncodingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10799,7 +11469,7 @@ func (x *EncodingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingReport.ProtoReflect.Descriptor instead.
 func (*EncodingReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{88}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *EncodingReport) GetDefaultScheme() string {
@@ -10898,7 +11568,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10910,7 +11580,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10923,7 +11593,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{89}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -10961,7 +11631,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10973,7 +11643,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10986,7 +11656,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{90}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -11020,7 +11690,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11032,7 +11702,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11045,7 +11715,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{91}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -11080,7 +11750,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +11762,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +11775,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{92}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -11180,7 +11850,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11192,7 +11862,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11205,7 +11875,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{93}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -11230,7 +11900,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11242,7 +11912,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11255,7 +11925,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{94}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -11317,7 +11987,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11329,7 +11999,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11342,7 +12012,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -11369,7 +12039,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11381,7 +12051,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11394,7 +12064,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -11421,7 +12091,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11433,7 +12103,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11446,7 +12116,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -11487,7 +12157,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11499,7 +12169,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11512,7 +12182,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -11620,7 +12290,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11632,7 +12302,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11645,7 +12315,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -11698,7 +12368,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11710,7 +12380,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11723,7 +12393,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 type NodeList struct {
@@ -11735,7 +12405,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11747,7 +12417,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11760,7 +12430,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -11783,7 +12453,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11795,7 +12465,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11808,7 +12478,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *GetStatus) GetRoomFor() *ReplicationConfig {
@@ -11855,7 +12525,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11867,7 +12537,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11880,7 +12550,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ClusterStatus) GetSafety() *Safety {
@@ -12054,7 +12724,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12066,7 +12736,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12079,7 +12749,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -12150,7 +12820,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12162,7 +12832,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12175,7 +12845,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -12209,7 +12879,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12221,7 +12891,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12234,7 +12904,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -12266,7 +12936,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12278,7 +12948,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12291,7 +12961,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -12356,7 +13026,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12368,7 +13038,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12381,7 +13051,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -12409,7 +13079,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12421,7 +13091,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12434,7 +13104,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GetGroup) GetScrub() bool {
@@ -12479,7 +13149,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12491,7 +13161,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12504,7 +13174,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -12695,7 +13365,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12707,7 +13377,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12720,7 +13390,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -12767,7 +13437,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12779,7 +13449,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12792,7 +13462,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -12843,7 +13513,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12855,7 +13525,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12868,7 +13538,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -12907,7 +13577,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12919,7 +13589,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12932,7 +13602,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 type RoleList struct {
@@ -12948,7 +13618,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12960,7 +13630,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12973,7 +13643,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -13025,7 +13695,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13037,7 +13707,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13050,7 +13720,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Role) GetId() string {
@@ -13122,7 +13792,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13134,7 +13804,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13147,7 +13817,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GetBackup) GetId() string {
@@ -13232,7 +13902,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13244,7 +13914,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13257,7 +13927,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BackupPart) GetId() string {
@@ -13302,7 +13972,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13314,7 +13984,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13327,7 +13997,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -13347,7 +14017,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13359,7 +14029,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13372,7 +14042,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -13393,7 +14063,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13405,7 +14075,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13418,7 +14088,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -13453,7 +14123,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13465,7 +14135,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13478,7 +14148,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -13512,7 +14182,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13524,7 +14194,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13537,7 +14207,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -13565,7 +14235,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13577,7 +14247,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13590,7 +14260,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -13613,7 +14283,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13625,7 +14295,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13638,7 +14308,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -13686,7 +14356,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13698,7 +14368,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13711,7 +14381,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -13737,7 +14407,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13749,7 +14419,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13762,7 +14432,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -13785,7 +14455,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13797,7 +14467,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13810,7 +14480,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -13848,7 +14518,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +14530,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +14543,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -13916,7 +14586,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13928,7 +14598,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13941,7 +14611,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -13975,7 +14645,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13987,7 +14657,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14000,7 +14670,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -14020,7 +14690,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14032,7 +14702,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14045,7 +14715,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -14065,7 +14735,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14077,7 +14747,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14090,7 +14760,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -14111,7 +14781,7 @@ type SetMissingBlocks struct {
 
 func (x *SetMissingBlocks) Reset() {
 	*x = SetMissingBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14123,7 +14793,7 @@ func (x *SetMissingBlocks) String() string {
 func (*SetMissingBlocks) ProtoMessage() {}
 
 func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14136,7 +14806,7 @@ func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
 func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetMissingBlocks) GetContainer() uint64 {
@@ -14165,7 +14835,7 @@ type SetBadBlocks struct {
 
 func (x *SetBadBlocks) Reset() {
 	*x = SetBadBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14177,7 +14847,7 @@ func (x *SetBadBlocks) String() string {
 func (*SetBadBlocks) ProtoMessage() {}
 
 func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14190,7 +14860,7 @@ func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
 func (*SetBadBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SetBadBlocks) GetContainer() uint64 {
@@ -14224,7 +14894,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14236,7 +14906,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14249,7 +14919,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -14271,7 +14941,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14283,7 +14953,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14296,7 +14966,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -14341,7 +15011,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14353,7 +15023,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14366,7 +15036,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -14413,7 +15083,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14425,7 +15095,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14438,7 +15108,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -14457,7 +15127,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14469,7 +15139,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14482,7 +15152,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -14502,7 +15172,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14514,7 +15184,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14527,7 +15197,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -14554,7 +15224,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14566,7 +15236,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14579,7 +15249,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -14608,7 +15278,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14620,7 +15290,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14633,7 +15303,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *UserInfo) GetName() string {
@@ -14722,7 +15392,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14734,7 +15404,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14747,7 +15417,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SetUser) GetName() string {
@@ -14808,7 +15478,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14820,7 +15490,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14833,7 +15503,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -14855,7 +15525,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14867,7 +15537,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14880,7 +15550,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FindUser) GetName() string {
@@ -14915,7 +15585,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14927,7 +15597,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14940,7 +15610,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -14974,7 +15644,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14986,7 +15656,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14999,7 +15669,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -15029,7 +15699,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15041,7 +15711,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15054,7 +15724,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *GetSecret) GetName() string {
@@ -15107,7 +15777,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15119,7 +15789,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15132,7 +15802,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -15176,7 +15846,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15188,7 +15858,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15201,7 +15871,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AccessKey) GetId() string {
@@ -15251,7 +15921,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15263,7 +15933,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15276,7 +15946,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -15305,7 +15975,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15317,7 +15987,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15330,7 +16000,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -15363,7 +16033,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15375,7 +16045,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15388,7 +16058,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -15445,7 +16115,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15457,7 +16127,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15470,7 +16140,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -15504,7 +16174,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15516,7 +16186,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15529,7 +16199,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -15575,7 +16245,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15587,7 +16257,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15600,7 +16270,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -15751,7 +16421,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15763,7 +16433,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15776,7 +16446,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -15833,7 +16503,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15845,7 +16515,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15858,7 +16528,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -15884,7 +16554,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15896,7 +16566,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15909,7 +16579,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -15937,7 +16607,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15949,7 +16619,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15962,7 +16632,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -16047,7 +16717,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16059,7 +16729,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16072,7 +16742,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -16174,7 +16844,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16186,7 +16856,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16199,7 +16869,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -16249,7 +16919,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16261,7 +16931,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16274,7 +16944,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -16317,7 +16987,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16329,7 +16999,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16342,7 +17012,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Accident) GetUser() string {
@@ -16445,7 +17115,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16457,7 +17127,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16470,7 +17140,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -16584,7 +17254,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16596,7 +17266,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16609,7 +17279,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -16707,7 +17377,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16719,7 +17389,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16732,7 +17402,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -16765,7 +17435,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16777,7 +17447,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16790,7 +17460,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -16869,7 +17539,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16881,7 +17551,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16894,7 +17564,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -16990,7 +17660,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17002,7 +17672,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17015,7 +17685,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -17061,7 +17731,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17073,7 +17743,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17086,7 +17756,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -17128,7 +17798,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17140,7 +17810,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17153,7 +17823,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -17215,7 +17885,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17227,7 +17897,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17240,7 +17910,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -17315,7 +17985,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17327,7 +17997,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17340,7 +18010,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -17392,7 +18062,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17404,7 +18074,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17417,7 +18087,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -17451,7 +18121,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17463,7 +18133,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17476,7 +18146,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -17528,7 +18198,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17540,7 +18210,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17553,7 +18223,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -17597,7 +18267,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17609,7 +18279,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17622,7 +18292,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -17666,7 +18336,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17678,7 +18348,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17691,7 +18361,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -17736,7 +18406,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17748,7 +18418,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17761,7 +18431,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -17801,7 +18471,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17813,7 +18483,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17826,7 +18496,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -17854,7 +18524,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17866,7 +18536,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17879,7 +18549,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -17965,7 +18635,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17977,7 +18647,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17990,7 +18660,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -18024,7 +18694,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18036,7 +18706,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18049,7 +18719,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -18111,7 +18781,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18123,7 +18793,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18136,7 +18806,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -18164,7 +18834,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18176,7 +18846,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18189,7 +18859,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -18225,7 +18895,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18237,7 +18907,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18250,7 +18920,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -18306,7 +18976,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18318,7 +18988,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18331,7 +19001,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -18361,7 +19031,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18373,7 +19043,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18386,7 +19056,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -18435,7 +19105,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18447,7 +19117,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18460,7 +19130,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -18489,7 +19159,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18501,7 +19171,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18514,7 +19184,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -18584,7 +19254,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18596,7 +19266,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18609,7 +19279,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -18640,7 +19310,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18652,7 +19322,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18665,7 +19335,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *Author) GetUser() string {
@@ -18719,7 +19389,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18731,7 +19401,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18744,7 +19414,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -18830,7 +19500,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18842,7 +19512,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18855,7 +19525,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -18896,7 +19566,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18908,7 +19578,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18921,7 +19591,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -18988,7 +19658,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19000,7 +19670,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19013,7 +19683,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -19078,7 +19748,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19090,7 +19760,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19103,7 +19773,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -19151,7 +19821,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19163,7 +19833,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19176,7 +19846,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -19239,7 +19909,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19251,7 +19921,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19264,7 +19934,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -19300,7 +19970,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19312,7 +19982,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19325,7 +19995,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -19353,7 +20023,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19365,7 +20035,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19378,7 +20048,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -19409,7 +20079,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19421,7 +20091,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19434,7 +20104,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -19503,7 +20173,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19515,7 +20185,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19528,7 +20198,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -19742,7 +20412,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19754,7 +20424,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19767,7 +20437,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *Removal) GetKey() string {
@@ -19870,7 +20540,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19882,7 +20552,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19895,7 +20565,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -19957,7 +20627,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19969,7 +20639,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20012,7 +20682,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20024,7 +20694,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20037,7 +20707,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -20085,7 +20755,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20097,7 +20767,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20110,7 +20780,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -20140,7 +20810,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20152,7 +20822,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20165,7 +20835,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -20216,7 +20886,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20228,7 +20898,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20241,7 +20911,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -20314,7 +20984,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xe2A\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xd2C\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -20360,7 +21030,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rfinish_unsent\x18\xcc\x01 \x01(\v2\x16.ozone.om.FinishUnsentB\x06\x82\xb5\x18\x02\b\x02H\x00R\ffinishUnsent\x12>\n" +
 	"\n" +
 	"commit_key\x18\x1e \x01(\v2\x13.ozone.om.CommitKeyB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\tcommitKey\x123\n" +
-	"\aget_key\x18\x1f \x01(\v2\x10.ozone.om.GetKeyB\x06\x82\xb5\x18\x02\b\x01H\x00R\x06getKey\x129\n" +
+	"\aget_key\x18\x1f \x01(\v2\x10.ozone.om.GetKeyB\x06\x82\xb5\x18\x02\b\x01H\x00R\x06getKey\x12P\n" +
+	"\x11get_layout_blocks\x18\x84\f \x01(\v2\x19.ozone.om.GetLayoutBlocksB\x06\x82\xb5\x18\x02\b\x01H\x00R\x0fgetLayoutBlocks\x12M\n" +
+	"\x10get_layout_parts\x18\x85\f \x01(\v2\x18.ozone.om.GetLayoutPartsB\x06\x82\xb5\x18\x02\b\x01H\x00R\x0egetLayoutParts\x129\n" +
 	"\tlist_keys\x18  \x01(\v2\x12.ozone.om.ListKeysB\x06\x82\xb5\x18\x02\b\x01H\x00R\blistKeys\x12?\n" +
 	"\vdelete_keys\x18! \x01(\v2\x14.ozone.om.DeleteKeysB\x06\x82\xb5\x18\x02\b\x02H\x00R\n" +
 	"deleteKeys\x128\n" +
@@ -20419,7 +21091,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bskip_ids\x18\xbc\x01 \x01(\v2\x11.ozone.om.SkipIDsB\x06\x82\xb5\x18\x02\b\x03H\x00R\askipIds\x12N\n" +
 	"\x10create_container\x18Q \x01(\v2\x19.ozone.om.CreateContainerB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0fcreateContainer\x12U\n" +
 	"\x13set_container_state\x18R \x01(\v2\x1b.ozone.om.SetContainerStateB\x06\x82\xb5\x18\x02\b\x03H\x00R\x11setContainerState\x12E\n" +
-	"\rregister_node\x18S \x01(\v2\x16.ozone.om.RegisterNodeB\x06\x82\xb5\x18\x02\b\x03H\x00R\fregisterNode\x12[\n" +
+	"\rregister_node\x18S \x01(\v2\x16.ozone.om.RegisterNodeB\x06\x82\xb5\x18\x02\b\x03H\x00R\fregisterNode\x12M\n" +
+	"\x0eforget_layouts\x18\x86\f \x01(\v2\x17.ozone.om.ForgetLayoutsB\n" +
+	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\rforgetLayouts\x12[\n" +
 	"\x15forget_deleted_blocks\x18T \x01(\v2\x1d.ozone.om.ForgetDeletedBlocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\x13forgetDeletedBlocks\x12E\n" +
 	"\rprune_results\x18U \x01(\v2\x16.ozone.om.PruneResultsB\x06\x82\xb5\x18\x02\b\x03H\x00R\fpruneResults\x12B\n" +
 	"\finit_cluster\x18V \x01(\v2\x15.ozone.om.InitClusterB\x06\x82\xb5\x18\x02\b\x03H\x00R\vinitCluster\x12H\n" +
@@ -20493,7 +21167,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xad\x13\n" +
+	"\x05LOCAL\x10\x05\"\x98\x14\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -20520,7 +21194,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05users\x18G \x01(\v2\x12.ozone.om.UserListH\x00R\x05users\x12%\n" +
 	"\x03ids\x18P \x01(\v2\x11.ozone.om.IDRangeH\x00R\x03ids\x127\n" +
 	"\tcontainer\x18Q \x01(\v2\x17.ozone.om.ContainerInfoH\x00R\tcontainer\x12F\n" +
-	"\x10container_blocks\x18R \x01(\v2\x19.ozone.om.ContainerBlocksH\x00R\x0fcontainerBlocks\x12?\n" +
+	"\x10container_blocks\x18R \x01(\v2\x19.ozone.om.ContainerBlocksH\x00R\x0fcontainerBlocks\x125\n" +
+	"\n" +
+	"block_page\x18\x84\f \x01(\v2\x13.ozone.om.BlockPageH\x00R\tblockPage\x122\n" +
+	"\tpart_page\x18\x85\f \x01(\v2\x12.ozone.om.PartPageH\x00R\bpartPage\x12?\n" +
 	"\vreplication\x18S \x01(\v2\x1b.ozone.om.ReplicationReportH\x00R\vreplication\x12+\n" +
 	"\x05group\x18T \x01(\v2\x13.ozone.om.GroupInfoH\x00R\x05group\x12/\n" +
 	"\x06backup\x18\x83\x01 \x01(\v2\x14.ozone.om.BackupPartH\x00R\x06backup\x12;\n" +
@@ -20640,13 +21317,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"created_by\x18\xaa\x06 \x01(\tR\tcreatedBy\x1a<\n" +
 	"\x0eDocumentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"}\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa4\x01\n" +
 	"\x05Usage\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x18\n" +
 	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x1f\n" +
 	"\vquota_bytes\x18\x03 \x01(\x04R\n" +
 	"quotaBytes\x12#\n" +
-	"\rquota_objects\x18\x04 \x01(\x04R\fquotaObjects\"t\n" +
+	"\rquota_objects\x18\x04 \x01(\x04R\fquotaObjects\x12%\n" +
+	"\x0emetadata_bytes\x18\x05 \x01(\x04R\rmetadataBytes\"t\n" +
 	"\n" +
 	"UsageScope\x12-\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x13.ozone.om.BucketRefH\x00R\x06bucket\x12\x18\n" +
@@ -20813,7 +21491,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12!\n" +
 	"\fforeign_etag\x18\x06 \x01(\bR\vforeignEtag\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xe2\t\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xb3\n" +
+	"\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -20846,7 +21525,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"replicated\x18\xda\x04 \x01(\bR\n" +
 	"replicated\x12!\n" +
 	"\fforeign_etag\x18* \x01(\bR\vforeignEtag\x12+\n" +
-	"\aappends\x18\x17 \x01(\v2\x11.ozone.om.AppendsR\aappends\x12\x16\n" +
+	"\aappends\x18\x17 \x01(\v2\x11.ozone.om.AppendsR\aappends\x12(\n" +
+	"\x06layout\x18+ \x01(\v2\x10.ozone.om.LayoutR\x06layout\x12\x16\n" +
 	"\x06serial\x18\x0f \x01(\x04R\x06serial\x12\x19\n" +
 	"\border_ns\x18\x18 \x01(\x10R\aorderNs\x12\x16\n" +
 	"\x06origin\x18\x19 \x01(\x04R\x06origin\x12#\n" +
@@ -20863,7 +21543,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06writer\x18\x1e \x01(\tR\x06writer\x12\x17\n" +
 	"\aby_undo\x18\x1f \x01(\bR\x06byUndo\x12\x19\n" +
 	"\badded_by\x18  \x01(\tR\aaddedBy\x12\x1b\n" +
-	"\tformer_id\x18) \x01(\tR\bformerId\x128\n" +
+	"\tformer_id\x18) \x01(\tR\bformerId\x12%\n" +
+	"\x0emetadata_bytes\x18, \x01(\x04R\rmetadataBytes\x128\n" +
 	"\flock_changes\x18\xaa\x06 \x03(\v2\x14.ozone.om.LockChangeR\vlockChanges\"P\n" +
 	"\aAppends\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\rR\x05parts\x12\x12\n" +
@@ -20924,14 +21605,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"version_id\x18\xab\x01 \x01(\tR\tversionId\x12'\n" +
 	"\fwrite_offset\x18\xac\x01 \x01(\x04H\x00R\vwriteOffset\x88\x01\x01B\x0f\n" +
-	"\r_write_offset\"\xbc\x01\n" +
+	"\r_write_offset\"\xd2\x01\n" +
 	"\x06GetKey\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12%\n" +
 	"\x0eexpected_owner\x18\x03 \x01(\tR\rexpectedOwner\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x04 \x01(\tR\tversionId\x12\x14\n" +
-	"\x05brief\x18\x05 \x01(\bR\x05brief\x12\x1d\n" +
+	"\x05brief\x18\x05 \x01(\bR\x05brief\x12\x14\n" +
+	"\x05paged\x18\x06 \x01(\bR\x05paged\x12\x1d\n" +
 	"\x02at\x18\xdc\x01 \x01(\v2\f.ozone.om.AtR\x02at\"\xe7\x02\n" +
 	"\tKeyResult\x12#\n" +
 	"\x03key\x18\x01 \x01(\v2\x11.ozone.om.KeyInfoR\x03key\x12,\n" +
@@ -20945,7 +21627,52 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x12.ozone.om.ReplicasR\x05value:\x028\x01\"h\n" +
 	"\bReplicas\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.ozone.common.NodeR\x05nodes\x122\n" +
-	"\bencoding\x18\x03 \x01(\v2\x16.ozone.common.EncodingR\bencoding\"\xf5\x01\n" +
+	"\bencoding\x18\x03 \x01(\v2\x16.ozone.common.EncodingR\bencoding\"\xd8\x01\n" +
+	"\x06Layout\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
+	"\aordinal\x18\x02 \x01(\rR\aordinal\x12\x12\n" +
+	"\x04rows\x18\x03 \x01(\x04R\x04rows\x126\n" +
+	"\vfirst_block\x18\x04 \x01(\v2\x15.ozone.common.BlockIDR\n" +
+	"firstBlock\x12\x1f\n" +
+	"\vstored_size\x18\x05 \x01(\x04R\n" +
+	"storedSize\x12\x14\n" +
+	"\x05parts\x18\x06 \x01(\rR\x05parts\x12\x1b\n" +
+	"\tlast_part\x18\a \x01(\rR\blastPart\"\x8c\x01\n" +
+	"\x0fGetLayoutBlocks\x12(\n" +
+	"\x06layout\x18\x01 \x01(\v2\x10.ozone.om.LayoutR\x06layout\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\x04R\x02to\x12+\n" +
+	"\x06resume\x18\x04 \x01(\v2\x13.ozone.om.LayoutRowR\x06resume\"5\n" +
+	"\tLayoutRow\x12\x10\n" +
+	"\x03row\x18\x01 \x01(\x04R\x03row\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"\x91\x02\n" +
+	"\tBlockPage\x12+\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x13.ozone.common.BlockR\x06blocks\x12@\n" +
+	"\tlocations\x18\x02 \x03(\v2\".ozone.om.BlockPage.LocationsEntryR\tlocations\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12+\n" +
+	"\x06resume\x18\x04 \x01(\v2\x13.ozone.om.LayoutRowR\x06resume\x1aP\n" +
+	"\x0eLocationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12(\n" +
+	"\x05value\x18\x02 \x01(\v2\x12.ozone.om.ReplicasR\x05value:\x028\x01\"\xc0\x01\n" +
+	"\x0eGetLayoutParts\x12(\n" +
+	"\x06layout\x18\x01 \x01(\v2\x10.ozone.om.LayoutR\x06layout\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\rR\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x05 \x01(\x04R\x02to\x124\n" +
+	"\n" +
+	"encryption\x18\x06 \x01(\v2\x14.ozone.om.EncryptionR\n" +
+	"encryption\"\x8b\x01\n" +
+	"\bPartPage\x12$\n" +
+	"\x05parts\x18\x01 \x03(\v2\x0e.ozone.om.PartR\x05parts\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12#\n" +
+	"\rstored_offset\x18\x03 \x01(\x04R\fstoredOffset\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"R\n" +
+	"\vFreedLayout\x12(\n" +
+	"\x06layout\x18\x01 \x01(\v2\x10.ozone.om.LayoutR\x06layout\x12\x19\n" +
+	"\bfreed_ns\x18\x02 \x01(\x03R\afreedNs\";\n" +
+	"\rForgetLayouts\x12*\n" +
+	"\alayouts\x18\x01 \x03(\v2\x10.ozone.om.LayoutR\alayouts\"\xf5\x01\n" +
 	"\bListKeys\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
@@ -21088,7 +21815,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x10gateway_checksum\x18\xa0\x01 \x01(\tR\x0fgatewayChecksum\x12\x1e\n" +
 	"\n" +
 	"version_id\x18\xaa\x01 \x01(\tR\tversionId\x12\x1d\n" +
-	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\xe8\x05\n" +
+	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\"\x8f\x06\n" +
 	"\n" +
 	"UploadInfo\x12\x1b\n" +
 	"\tupload_id\x18\x01 \x01(\tR\buploadId\x12\x10\n" +
@@ -21115,7 +21842,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"version_id\x18\xaa\x01 \x01(\tR\tversionId\x12\x1d\n" +
 	"\tinitiator\x18\xac\x01 \x01(\tR\tinitiator\x12/\n" +
 	"\n" +
-	"created_by\x18\x11 \x01(\v2\x10.ozone.om.AuthorR\tcreatedBy\"\x88\x01\n" +
+	"created_by\x18\x11 \x01(\v2\x10.ozone.om.AuthorR\tcreatedBy\x12%\n" +
+	"\x0emetadata_bytes\x18\x12 \x01(\x04R\rmetadataBytes\"\x88\x01\n" +
 	"\tGetUpload\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
@@ -21134,7 +21862,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eexpected_owner\x18\t \x01(\tR\rexpectedOwner\x12\x12\n" +
 	"\x04salt\x18\n" +
 	" \x01(\fR\x04salt\x12\x17\n" +
-	"\x06shared\x18\xd4\x02 \x01(\bR\x06shared\"\xde\x01\n" +
+	"\x06shared\x18\xd4\x02 \x01(\bR\x06shared\"\x85\x02\n" +
 	"\bPartInfo\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -21143,7 +21871,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06blocks\x18\x05 \x03(\v2\x13.ozone.common.BlockR\x06blocks\x12\x1f\n" +
 	"\vmodified_ns\x18\x06 \x01(\x03R\n" +
 	"modifiedNs\x12\x12\n" +
-	"\x04salt\x18\a \x01(\fR\x04salt\"\xb4\x01\n" +
+	"\x04salt\x18\a \x01(\fR\x04salt\x12%\n" +
+	"\x0emetadata_bytes\x18\b \x01(\x04R\rmetadataBytes\"\xb4\x01\n" +
 	"\tListParts\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
@@ -21220,10 +21949,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12'\n" +
-	"\x0fclose_container\x18\x04 \x01(\bR\x0ecloseContainer\";\n" +
+	"\x0fclose_container\x18\x04 \x01(\bR\x0ecloseContainer\"e\n" +
 	"\n" +
 	"KeepBlocks\x12-\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x15.ozone.common.BlockIDR\x06blocks\"<\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x15.ozone.common.BlockIDR\x06blocks\x12(\n" +
+	"\x06layout\x18\x02 \x01(\v2\x10.ozone.om.LayoutR\x06layout\"<\n" +
 	"\rReleaseBlocks\x12+\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x13.ozone.common.BlockR\x06blocks\"\xbc\x04\n" +
 	"\rContainerInfo\x12\x0e\n" +
@@ -22218,7 +22948,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 228)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 237)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -22272,218 +23002,227 @@ var file_ompb_om_proto_goTypes = []any{
 	(*GetKey)(nil),                    // 49: ozone.om.GetKey
 	(*KeyResult)(nil),                 // 50: ozone.om.KeyResult
 	(*Replicas)(nil),                  // 51: ozone.om.Replicas
-	(*ListKeys)(nil),                  // 52: ozone.om.ListKeys
-	(*KeyList)(nil),                   // 53: ozone.om.KeyList
-	(*ListVersions)(nil),              // 54: ozone.om.ListVersions
-	(*VersionList)(nil),               // 55: ozone.om.VersionList
-	(*DeleteKeys)(nil),                // 56: ozone.om.DeleteKeys
-	(*KeyToDelete)(nil),               // 57: ozone.om.KeyToDelete
-	(*DeleteResults)(nil),             // 58: ozone.om.DeleteResults
-	(*DeleteResult)(nil),              // 59: ozone.om.DeleteResult
-	(*CopyKey)(nil),                   // 60: ozone.om.CopyKey
-	(*RenameKey)(nil),                 // 61: ozone.om.RenameKey
-	(*SetKeyTags)(nil),                // 62: ozone.om.SetKeyTags
-	(*SetKeyACL)(nil),                 // 63: ozone.om.SetKeyACL
-	(*SetKeyLock)(nil),                // 64: ozone.om.SetKeyLock
-	(*CreateUpload)(nil),              // 65: ozone.om.CreateUpload
-	(*UploadInfo)(nil),                // 66: ozone.om.UploadInfo
-	(*GetUpload)(nil),                 // 67: ozone.om.GetUpload
-	(*CommitPart)(nil),                // 68: ozone.om.CommitPart
-	(*PartInfo)(nil),                  // 69: ozone.om.PartInfo
-	(*ListParts)(nil),                 // 70: ozone.om.ListParts
-	(*PartList)(nil),                  // 71: ozone.om.PartList
-	(*CompleteUpload)(nil),            // 72: ozone.om.CompleteUpload
-	(*AbortUpload)(nil),               // 73: ozone.om.AbortUpload
-	(*ListUploads)(nil),               // 74: ozone.om.ListUploads
-	(*UploadList)(nil),                // 75: ozone.om.UploadList
-	(*AllocateBlocks)(nil),            // 76: ozone.om.AllocateBlocks
-	(*BlockLeases)(nil),               // 77: ozone.om.BlockLeases
-	(*BlockLease)(nil),                // 78: ozone.om.BlockLease
-	(*ReportBadReplica)(nil),          // 79: ozone.om.ReportBadReplica
-	(*KeepBlocks)(nil),                // 80: ozone.om.KeepBlocks
-	(*ReleaseBlocks)(nil),             // 81: ozone.om.ReleaseBlocks
-	(*ContainerInfo)(nil),             // 82: ozone.om.ContainerInfo
-	(*ReplicaInfo)(nil),               // 83: ozone.om.ReplicaInfo
-	(*GetContainer)(nil),              // 84: ozone.om.GetContainer
-	(*CloseContainerNow)(nil),         // 85: ozone.om.CloseContainerNow
-	(*ListContainerBlocks)(nil),       // 86: ozone.om.ListContainerBlocks
-	(*ContainerBlocks)(nil),           // 87: ozone.om.ContainerBlocks
-	(*ContainerBlock)(nil),            // 88: ozone.om.ContainerBlock
-	(*GetReplication)(nil),            // 89: ozone.om.GetReplication
-	(*Plan)(nil),                      // 90: ozone.om.Plan
-	(*PlannedStep)(nil),               // 91: ozone.om.PlannedStep
-	(*ReplicationReport)(nil),         // 92: ozone.om.ReplicationReport
-	(*EncodingReport)(nil),            // 93: ozone.om.EncodingReport
-	(*Stored)(nil),                    // 94: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 95: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 96: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 97: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 98: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 99: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 100: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 101: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 102: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 103: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 104: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 105: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 106: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 107: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 108: ozone.om.ClusterStatus
-	(*StoreDisk)(nil),                 // 109: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 110: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 111: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 112: ozone.om.Problem
-	(*ReportProblems)(nil),            // 113: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 114: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 115: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 116: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 117: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 118: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 119: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 120: ozone.om.RoleList
-	(*Role)(nil),                      // 121: ozone.om.Role
-	(*GetBackup)(nil),                 // 122: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 123: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 124: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 125: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 126: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 127: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 128: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 129: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 130: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 131: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 132: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 133: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 134: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 135: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 136: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 137: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 138: ozone.om.ForgetContainers
-	(*SetMissingBlocks)(nil),          // 139: ozone.om.SetMissingBlocks
-	(*SetBadBlocks)(nil),              // 140: ozone.om.SetBadBlocks
-	(*SetTokenKeys)(nil),              // 141: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 142: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 143: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 144: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 145: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 146: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 147: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 148: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 149: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 150: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 151: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 152: ozone.om.ListUsers
-	(*UserList)(nil),                  // 153: ozone.om.UserList
-	(*GetSecret)(nil),                 // 154: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 155: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 156: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 157: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 158: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 159: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 160: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 161: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 162: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 163: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 164: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 165: ozone.om.ForgetEvents
-	(*At)(nil),                        // 166: ozone.om.At
-	(*HistoryInfo)(nil),               // 167: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 168: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 169: ozone.om.AccidentList
-	(*Accident)(nil),                  // 170: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 171: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 172: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 173: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 174: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 175: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 176: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 177: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 178: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 179: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 180: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 181: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 182: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 183: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 184: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 185: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 186: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 187: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 188: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 189: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 190: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 191: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 192: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 193: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 194: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 195: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 196: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 197: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 198: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 199: ozone.om.Author
-	(*Setting)(nil),                   // 200: ozone.om.Setting
-	(*SettingChange)(nil),             // 201: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 202: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 203: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 204: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 205: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 206: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 207: ozone.om.ReplaceLocks
-	(*CopyFork)(nil),                  // 208: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 209: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 210: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 211: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 212: ozone.om.BeforeAppend
-	nil,                               // 213: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 214: ozone.om.ChangeTargets.Rules
-	nil,                               // 215: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 216: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 217: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 218: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 219: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 220: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 221: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 222: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 223: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 224: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 225: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 226: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 227: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 228: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 229: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 230: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 231: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 232: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 233: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 234: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 235: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 236: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 237: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 238: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 239: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 240: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 241: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 242: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 243: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 244: ozone.common.Error
-	(*BackupState)(nil),               // 245: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 246: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 247: ozone.om.KeyTrial
-	(*JobLease)(nil),                  // 248: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 249: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 250: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 251: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 252: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 253: ozone.common.Block
-	(*commonpb.Node)(nil),             // 254: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 255: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 256: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 257: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 258: ozone.om.Safety
-	(*JobStatus)(nil),                 // 259: ozone.om.JobStatus
-	(*Finding)(nil),                   // 260: ozone.om.Finding
-	(*Place)(nil),                     // 261: ozone.om.Place
-	(*ReplicationRule)(nil),           // 262: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 263: google.protobuf.FieldOptions
+	(*Layout)(nil),                    // 52: ozone.om.Layout
+	(*GetLayoutBlocks)(nil),           // 53: ozone.om.GetLayoutBlocks
+	(*LayoutRow)(nil),                 // 54: ozone.om.LayoutRow
+	(*BlockPage)(nil),                 // 55: ozone.om.BlockPage
+	(*GetLayoutParts)(nil),            // 56: ozone.om.GetLayoutParts
+	(*PartPage)(nil),                  // 57: ozone.om.PartPage
+	(*FreedLayout)(nil),               // 58: ozone.om.FreedLayout
+	(*ForgetLayouts)(nil),             // 59: ozone.om.ForgetLayouts
+	(*ListKeys)(nil),                  // 60: ozone.om.ListKeys
+	(*KeyList)(nil),                   // 61: ozone.om.KeyList
+	(*ListVersions)(nil),              // 62: ozone.om.ListVersions
+	(*VersionList)(nil),               // 63: ozone.om.VersionList
+	(*DeleteKeys)(nil),                // 64: ozone.om.DeleteKeys
+	(*KeyToDelete)(nil),               // 65: ozone.om.KeyToDelete
+	(*DeleteResults)(nil),             // 66: ozone.om.DeleteResults
+	(*DeleteResult)(nil),              // 67: ozone.om.DeleteResult
+	(*CopyKey)(nil),                   // 68: ozone.om.CopyKey
+	(*RenameKey)(nil),                 // 69: ozone.om.RenameKey
+	(*SetKeyTags)(nil),                // 70: ozone.om.SetKeyTags
+	(*SetKeyACL)(nil),                 // 71: ozone.om.SetKeyACL
+	(*SetKeyLock)(nil),                // 72: ozone.om.SetKeyLock
+	(*CreateUpload)(nil),              // 73: ozone.om.CreateUpload
+	(*UploadInfo)(nil),                // 74: ozone.om.UploadInfo
+	(*GetUpload)(nil),                 // 75: ozone.om.GetUpload
+	(*CommitPart)(nil),                // 76: ozone.om.CommitPart
+	(*PartInfo)(nil),                  // 77: ozone.om.PartInfo
+	(*ListParts)(nil),                 // 78: ozone.om.ListParts
+	(*PartList)(nil),                  // 79: ozone.om.PartList
+	(*CompleteUpload)(nil),            // 80: ozone.om.CompleteUpload
+	(*AbortUpload)(nil),               // 81: ozone.om.AbortUpload
+	(*ListUploads)(nil),               // 82: ozone.om.ListUploads
+	(*UploadList)(nil),                // 83: ozone.om.UploadList
+	(*AllocateBlocks)(nil),            // 84: ozone.om.AllocateBlocks
+	(*BlockLeases)(nil),               // 85: ozone.om.BlockLeases
+	(*BlockLease)(nil),                // 86: ozone.om.BlockLease
+	(*ReportBadReplica)(nil),          // 87: ozone.om.ReportBadReplica
+	(*KeepBlocks)(nil),                // 88: ozone.om.KeepBlocks
+	(*ReleaseBlocks)(nil),             // 89: ozone.om.ReleaseBlocks
+	(*ContainerInfo)(nil),             // 90: ozone.om.ContainerInfo
+	(*ReplicaInfo)(nil),               // 91: ozone.om.ReplicaInfo
+	(*GetContainer)(nil),              // 92: ozone.om.GetContainer
+	(*CloseContainerNow)(nil),         // 93: ozone.om.CloseContainerNow
+	(*ListContainerBlocks)(nil),       // 94: ozone.om.ListContainerBlocks
+	(*ContainerBlocks)(nil),           // 95: ozone.om.ContainerBlocks
+	(*ContainerBlock)(nil),            // 96: ozone.om.ContainerBlock
+	(*GetReplication)(nil),            // 97: ozone.om.GetReplication
+	(*Plan)(nil),                      // 98: ozone.om.Plan
+	(*PlannedStep)(nil),               // 99: ozone.om.PlannedStep
+	(*ReplicationReport)(nil),         // 100: ozone.om.ReplicationReport
+	(*EncodingReport)(nil),            // 101: ozone.om.EncodingReport
+	(*Stored)(nil),                    // 102: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 103: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 104: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 105: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 106: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 107: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 108: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 109: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 110: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 111: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 112: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 113: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 114: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 115: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 116: ozone.om.ClusterStatus
+	(*StoreDisk)(nil),                 // 117: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 118: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 119: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 120: ozone.om.Problem
+	(*ReportProblems)(nil),            // 121: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 122: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 123: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 124: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 125: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 126: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 127: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 128: ozone.om.RoleList
+	(*Role)(nil),                      // 129: ozone.om.Role
+	(*GetBackup)(nil),                 // 130: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 131: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 132: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 133: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 134: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 135: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 136: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 137: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 138: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 139: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 140: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 141: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 142: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 143: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 144: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 145: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 146: ozone.om.ForgetContainers
+	(*SetMissingBlocks)(nil),          // 147: ozone.om.SetMissingBlocks
+	(*SetBadBlocks)(nil),              // 148: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 149: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 150: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 151: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 152: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 153: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 154: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 155: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 156: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 157: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 158: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 159: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 160: ozone.om.ListUsers
+	(*UserList)(nil),                  // 161: ozone.om.UserList
+	(*GetSecret)(nil),                 // 162: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 163: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 164: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 165: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 166: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 167: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 168: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 169: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 170: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 171: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 172: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 173: ozone.om.ForgetEvents
+	(*At)(nil),                        // 174: ozone.om.At
+	(*HistoryInfo)(nil),               // 175: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 176: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 177: ozone.om.AccidentList
+	(*Accident)(nil),                  // 178: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 179: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 180: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 181: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 182: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 183: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 184: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 185: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 186: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 187: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 188: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 189: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 190: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 191: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 192: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 193: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 194: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 195: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 196: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 197: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 198: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 199: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 200: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 201: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 202: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 203: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 204: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 205: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 206: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 207: ozone.om.Author
+	(*Setting)(nil),                   // 208: ozone.om.Setting
+	(*SettingChange)(nil),             // 209: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 210: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 211: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 212: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 213: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 214: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 215: ozone.om.ReplaceLocks
+	(*CopyFork)(nil),                  // 216: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 217: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 218: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 219: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 220: ozone.om.BeforeAppend
+	nil,                               // 221: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 222: ozone.om.ChangeTargets.Rules
+	nil,                               // 223: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 224: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 225: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 226: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 227: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 228: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 229: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 230: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 231: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 232: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 233: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 234: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 235: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 236: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 237: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 238: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 239: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 240: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 241: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 242: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 243: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 244: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 245: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 246: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 247: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 248: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 249: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 250: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 251: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 252: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 253: ozone.common.Error
+	(*BackupState)(nil),               // 254: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 255: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 256: ozone.om.KeyTrial
+	(*JobLease)(nil),                  // 257: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 258: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 259: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 260: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 261: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 262: ozone.common.Block
+	(*commonpb.Node)(nil),             // 263: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 264: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 265: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 266: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 267: ozone.om.Safety
+	(*JobStatus)(nil),                 // 268: ozone.om.JobStatus
+	(*Finding)(nil),                   // 269: ozone.om.Finding
+	(*Place)(nil),                     // 270: ozone.om.Place
+	(*ReplicationRule)(nil),           // 271: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 272: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -22498,421 +23237,440 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	233, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	234, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	242, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	243, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
-	52,  // 16: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
-	56,  // 17: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
-	60,  // 18: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
-	61,  // 19: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
-	62,  // 20: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
-	54,  // 21: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
-	63,  // 22: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
-	64,  // 23: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
-	65,  // 24: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
-	68,  // 25: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
-	70,  // 26: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
-	72,  // 27: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
-	73,  // 28: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
-	74,  // 29: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
-	67,  // 30: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
-	76,  // 31: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
-	79,  // 32: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
-	80,  // 33: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
-	81,  // 34: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	105, // 35: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	101, // 36: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	119, // 37: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
-	86,  // 38: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
-	84,  // 39: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
-	89,  // 40: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	100, // 41: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
-	85,  // 42: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	95,  // 43: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	114, // 44: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	117, // 45: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	118, // 46: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	149, // 47: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	150, // 48: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	151, // 49: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	152, // 50: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	154, // 51: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	158, // 52: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	157, // 53: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	127, // 54: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	129, // 55: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	130, // 56: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	131, // 57: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	132, // 58: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	144, // 59: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	145, // 60: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	146, // 61: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	163, // 62: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	165, // 63: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	133, // 64: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	135, // 65: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	136, // 66: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	137, // 67: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	138, // 68: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	134, // 69: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	141, // 70: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
-	23,  // 71: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
-	22,  // 72: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	125, // 73: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	107, // 74: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	113, // 75: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	235, // 76: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	236, // 77: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	237, // 78: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	110, // 79: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	124, // 80: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	147, // 81: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	122, // 82: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	238, // 83: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	239, // 84: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	139, // 85: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	140, // 86: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	240, // 87: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	241, // 88: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	242, // 89: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	243, // 90: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	171, // 91: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	168, // 92: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	176, // 93: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	178, // 94: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	180, // 95: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	181, // 96: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	182, // 97: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	183, // 98: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	184, // 99: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	185, // 100: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	186, // 101: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	190, // 102: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	193, // 103: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	202, // 104: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	205, // 105: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	207, // 106: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	196, // 107: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	197, // 108: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	198, // 109: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	208, // 110: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 111: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	244, // 112: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 113: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 114: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 115: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 116: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 117: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	53,  // 118: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	58,  // 119: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	55,  // 120: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 121: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	66,  // 122: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	69,  // 123: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	71,  // 124: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	75,  // 125: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	77,  // 126: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	106, // 127: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	102, // 128: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	120, // 129: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	148, // 130: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	153, // 131: ozone.om.Response.users:type_name -> ozone.om.UserList
-	128, // 132: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	82,  // 133: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	87,  // 134: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	92,  // 135: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	115, // 136: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	123, // 137: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	245, // 138: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	164, // 139: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	96,  // 140: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	159, // 141: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 142: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	108, // 143: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	246, // 144: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	247, // 145: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	248, // 146: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	249, // 147: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	250, // 148: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	126, // 149: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	172, // 150: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	169, // 151: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	177, // 152: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	179, // 153: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	188, // 154: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	187, // 155: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	191, // 156: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	203, // 157: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	206, // 158: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	251, // 159: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 160: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 161: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 162: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 163: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 164: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 165: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 166: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 167: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 168: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 169: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	213, // 170: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 171: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	167, // 172: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	195, // 173: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 174: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 175: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 176: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 177: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 178: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 179: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 180: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 181: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 182: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 183: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 184: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	189, // 185: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 186: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	252, // 187: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	214, // 188: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 189: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	215, // 190: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 191: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 192: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	216, // 193: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 194: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 195: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	217, // 196: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	218, // 197: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	219, // 198: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 199: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	212, // 200: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 201: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 202: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	253, // 203: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 204: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 205: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 206: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 207: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 208: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	204, // 209: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 210: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 211: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 212: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	253, // 213: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 214: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 215: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 216: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 217: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 218: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	166, // 219: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 220: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 221: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	220, // 222: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	254, // 223: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	255, // 224: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	14,  // 225: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 226: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 227: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 228: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 229: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 230: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	57,  // 231: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 232: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	59,  // 233: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	244, // 234: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 235: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 236: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 237: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 238: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 239: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 240: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 241: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 242: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 243: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	166, // 244: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 245: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 246: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 247: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 248: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	221, // 249: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 250: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 251: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 252: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 253: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 254: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 255: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 256: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 257: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 258: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 259: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 260: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 261: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 262: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 263: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 264: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	199, // 265: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 266: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 267: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 268: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	253, // 269: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 270: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	253, // 271: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 272: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	69,  // 273: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	66,  // 274: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 275: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 276: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 277: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 278: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 279: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 280: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 281: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	66,  // 282: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	222, // 283: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	78,  // 284: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	256, // 285: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	254, // 286: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	255, // 287: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	256, // 288: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	256, // 289: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	253, // 290: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	257, // 291: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	83,  // 292: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	255, // 293: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	257, // 294: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	82,  // 295: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	88,  // 296: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	254, // 297: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	90,  // 298: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	223, // 299: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	99,  // 300: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	224, // 301: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	225, // 302: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	226, // 303: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	99,  // 304: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	91,  // 305: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	93,  // 306: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	94,  // 307: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	94,  // 308: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	94,  // 309: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	94,  // 310: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	227, // 311: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	228, // 312: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	97,  // 313: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	256, // 314: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 315: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	99,  // 316: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	82,  // 317: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	254, // 318: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	104, // 319: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	103, // 320: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 321: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	258, // 322: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	112, // 323: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	111, // 324: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	93,  // 325: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	259, // 326: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	109, // 327: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 328: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	112, // 329: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	121, // 330: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	116, // 331: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	260, // 332: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	261, // 333: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 334: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	121, // 335: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	255, // 336: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	257, // 337: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	254, // 338: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	255, // 339: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	142, // 340: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	256, // 341: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	143, // 342: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	148, // 343: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 344: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	156, // 345: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	155, // 346: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	155, // 347: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	161, // 348: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 349: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 350: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	162, // 351: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	189, // 352: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 353: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	169, // 354: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	170, // 355: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 356: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	166, // 357: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	166, // 358: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	174, // 359: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	173, // 360: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	173, // 361: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	173, // 362: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	173, // 363: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	173, // 364: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	175, // 365: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 366: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	244, // 367: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	175, // 368: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 369: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 370: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	244, // 371: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 372: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 373: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	166, // 374: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 375: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 376: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 377: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 378: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	188, // 379: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 380: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	166, // 381: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	166, // 382: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	192, // 383: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 384: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 385: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 386: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	166, // 387: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 388: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	194, // 389: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	194, // 390: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 391: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 392: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	214, // 393: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	249, // 394: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	199, // 395: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	200, // 396: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 397: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	166, // 398: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	166, // 399: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	229, // 400: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	230, // 401: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	199, // 402: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 403: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 404: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	231, // 405: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 406: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	232, // 407: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 408: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	189, // 409: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 410: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	262, // 411: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 412: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	98,  // 413: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	94,  // 414: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	244, // 415: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	199, // 416: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	204, // 417: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	204, // 418: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	263, // 419: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	263, // 420: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 421: ozone.om.operation:type_name -> ozone.om.Operation
-	422, // [422:422] is the sub-list for method output_type
-	422, // [422:422] is the sub-list for method input_type
-	421, // [421:422] is the sub-list for extension type_name
-	419, // [419:421] is the sub-list for extension extendee
-	0,   // [0:419] is the sub-list for field type_name
+	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
+	56,  // 17: ozone.om.Request.get_layout_parts:type_name -> ozone.om.GetLayoutParts
+	60,  // 18: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
+	64,  // 19: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
+	68,  // 20: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
+	69,  // 21: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
+	70,  // 22: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
+	62,  // 23: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
+	71,  // 24: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
+	72,  // 25: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
+	73,  // 26: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
+	76,  // 27: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
+	78,  // 28: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
+	80,  // 29: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
+	81,  // 30: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
+	82,  // 31: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
+	75,  // 32: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
+	84,  // 33: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
+	87,  // 34: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
+	88,  // 35: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
+	89,  // 36: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
+	113, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	109, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	127, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	94,  // 40: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
+	92,  // 41: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
+	97,  // 42: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
+	108, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	93,  // 44: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
+	103, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	122, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	125, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	126, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	157, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	158, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	159, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	160, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	162, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	166, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	165, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	135, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	137, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	138, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	139, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	140, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	59,  // 61: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
+	152, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	153, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	154, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	171, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	173, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	141, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	143, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	144, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	145, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	146, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	142, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	149, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	23,  // 74: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
+	22,  // 75: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
+	133, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	121, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	244, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	245, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	246, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	118, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	132, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	155, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	130, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	247, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	248, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	147, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	148, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	249, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	250, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	251, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	252, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	179, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	176, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	184, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	186, // 97: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	188, // 98: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	189, // 99: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	190, // 100: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	191, // 101: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	192, // 102: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	193, // 103: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	194, // 104: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	198, // 105: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	201, // 106: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	210, // 107: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	213, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	215, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	204, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	205, // 111: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	206, // 112: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	216, // 113: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 114: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	253, // 115: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 116: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 117: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 118: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 119: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 120: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	61,  // 121: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	66,  // 122: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	63,  // 123: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 124: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	74,  // 125: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	77,  // 126: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	79,  // 127: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	83,  // 128: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	85,  // 129: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	114, // 130: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	110, // 131: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	128, // 132: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	156, // 133: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	161, // 134: ozone.om.Response.users:type_name -> ozone.om.UserList
+	136, // 135: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	90,  // 136: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	95,  // 137: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	55,  // 138: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	57,  // 139: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	100, // 140: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	123, // 141: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	131, // 142: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	254, // 143: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	172, // 144: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	104, // 145: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	167, // 146: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 147: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	116, // 148: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	255, // 149: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	256, // 150: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	257, // 151: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	258, // 152: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	259, // 153: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	134, // 154: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	180, // 155: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	177, // 156: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	185, // 157: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	187, // 158: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	196, // 159: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	195, // 160: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	199, // 161: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	211, // 162: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	214, // 163: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	260, // 164: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 165: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 166: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 167: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 168: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 169: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 170: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 171: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 172: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 173: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 174: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	221, // 175: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 176: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	175, // 177: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	203, // 178: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 179: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 180: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 181: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 182: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 183: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 184: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 185: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 186: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 187: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 188: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 189: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	197, // 190: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 191: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	261, // 192: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	222, // 193: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 194: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	223, // 195: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 196: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 197: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	224, // 198: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 199: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 200: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	225, // 201: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	226, // 202: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	227, // 203: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 204: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	220, // 205: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 206: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 207: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	262, // 208: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 209: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 210: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 211: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 212: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 213: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	52,  // 214: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	212, // 215: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 216: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 217: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 218: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	262, // 219: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 220: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 221: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 222: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 223: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 224: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	174, // 225: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 226: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 227: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	228, // 228: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	263, // 229: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	264, // 230: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	265, // 231: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	52,  // 232: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	54,  // 233: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	262, // 234: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	229, // 235: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	54,  // 236: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	52,  // 237: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	46,  // 238: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	42,  // 239: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	52,  // 240: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	52,  // 241: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 242: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 243: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 244: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 245: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 246: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 247: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	65,  // 248: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 249: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	67,  // 250: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	253, // 251: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 252: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 253: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 254: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 255: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 256: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 257: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 258: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 259: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 260: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	174, // 261: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 262: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 263: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 264: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 265: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	230, // 266: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 267: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 268: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 269: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 270: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 271: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 272: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 273: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 274: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 275: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 276: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 277: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 278: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 279: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 280: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 281: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	207, // 282: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 283: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 284: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 285: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	262, // 286: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 287: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	262, // 288: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 289: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	77,  // 290: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	74,  // 291: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 292: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 293: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 294: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 295: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 296: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 297: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 298: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	74,  // 299: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	231, // 300: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	86,  // 301: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	265, // 302: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	263, // 303: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	264, // 304: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	265, // 305: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	265, // 306: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	52,  // 307: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	262, // 308: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	266, // 309: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	91,  // 310: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	264, // 311: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	266, // 312: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	90,  // 313: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	96,  // 314: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	263, // 315: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	98,  // 316: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	232, // 317: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	107, // 318: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	233, // 319: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	234, // 320: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	235, // 321: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	107, // 322: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	99,  // 323: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	101, // 324: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	102, // 325: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	102, // 326: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	102, // 327: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	102, // 328: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	236, // 329: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	237, // 330: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	105, // 331: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	265, // 332: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 333: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	107, // 334: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	90,  // 335: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	263, // 336: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	112, // 337: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	111, // 338: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 339: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	267, // 340: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	120, // 341: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	119, // 342: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	101, // 343: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	268, // 344: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	117, // 345: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	2,   // 346: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	120, // 347: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	129, // 348: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	124, // 349: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	269, // 350: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	270, // 351: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 352: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	129, // 353: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	264, // 354: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	266, // 355: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	263, // 356: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	264, // 357: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	150, // 358: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	265, // 359: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	151, // 360: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	156, // 361: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 362: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	164, // 363: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	163, // 364: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	163, // 365: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	169, // 366: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 367: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 368: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	170, // 369: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	197, // 370: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 371: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	177, // 372: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	178, // 373: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 374: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	174, // 375: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	174, // 376: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	182, // 377: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	181, // 378: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	181, // 379: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	181, // 380: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	181, // 381: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	181, // 382: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	183, // 383: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 384: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	253, // 385: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	183, // 386: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 387: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	183, // 388: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	253, // 389: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 390: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 391: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	174, // 392: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 393: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 394: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 395: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 396: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	196, // 397: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 398: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	174, // 399: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	174, // 400: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	200, // 401: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 402: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 403: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 404: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	174, // 405: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 406: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	202, // 407: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	202, // 408: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 409: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 410: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	222, // 411: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	258, // 412: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	207, // 413: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	208, // 414: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 415: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	174, // 416: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	174, // 417: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	238, // 418: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	239, // 419: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	207, // 420: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 421: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 422: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	240, // 423: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 424: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	241, // 425: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 426: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	197, // 427: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 428: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	271, // 429: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 430: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 431: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 432: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 433: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	253, // 434: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	207, // 435: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	212, // 436: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	212, // 437: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	272, // 438: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	272, // 439: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 440: ozone.om.operation:type_name -> ozone.om.Operation
+	441, // [441:441] is the sub-list for method output_type
+	441, // [441:441] is the sub-list for method input_type
+	440, // [440:441] is the sub-list for extension type_name
+	438, // [438:440] is the sub-list for extension extendee
+	0,   // [0:438] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -22943,6 +23701,8 @@ func file_ompb_om_proto_init() {
 		(*Request_FinishUnsent)(nil),
 		(*Request_CommitKey)(nil),
 		(*Request_GetKey)(nil),
+		(*Request_GetLayoutBlocks)(nil),
+		(*Request_GetLayoutParts)(nil),
 		(*Request_ListKeys)(nil),
 		(*Request_DeleteKeys)(nil),
 		(*Request_CopyKey)(nil),
@@ -22986,6 +23746,7 @@ func file_ompb_om_proto_init() {
 		(*Request_CreateContainer)(nil),
 		(*Request_SetContainerState)(nil),
 		(*Request_RegisterNode)(nil),
+		(*Request_ForgetLayouts)(nil),
 		(*Request_ForgetDeletedBlocks)(nil),
 		(*Request_PruneResults)(nil),
 		(*Request_InitCluster)(nil),
@@ -23062,6 +23823,8 @@ func file_ompb_om_proto_init() {
 		(*Response_Ids)(nil),
 		(*Response_Container)(nil),
 		(*Response_ContainerBlocks)(nil),
+		(*Response_BlockPage)(nil),
+		(*Response_PartPage)(nil),
 		(*Response_Replication)(nil),
 		(*Response_Group)(nil),
 		(*Response_Backup)(nil),
@@ -23120,34 +23883,34 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[31].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[42].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[43].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[59].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{
 		(*SetKeyLock_Retention)(nil),
 		(*SetKeyLock_LegalHold)(nil),
 	}
-	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[78].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[75].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[144].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[161].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[94].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[152].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[169].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[195].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[203].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[199].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[205].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[207].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[213].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   228,
+			NumMessages:   237,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

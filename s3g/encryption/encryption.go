@@ -249,18 +249,22 @@ func (k *Service) Read(ctx context.Context, o client.Object, customer *CustomerK
 	if e.Overhead != sse.Overhead || e.Chunk < 1 {
 		return nil, s3err.InternalError.Wrap(errors.New("the object is encrypted in a form of a later version"))
 	}
-	open := func(off, n int64) io.ReadCloser { return k.store.ReadObject(ctx, o, off, n) }
-	return sse.Decrypt(open, key, int64(e.Chunk), streams(&o), off, n), nil
+	found, err := o.Parts.InRange(ctx, off, n)
+	if err != nil {
+		return nil, err
+	}
+	open := func(off, n int64) io.ReadCloser { return k.store.ReadObject(ctx, o, found.StoredOffset+off, n) }
+	return sse.Decrypt(open, key, int64(e.Chunk), streams(&o, found.Parts), off-found.Offset, n), nil
 }
 
-// streams returns the separately encrypted ranges of o: its parts, or all of it.
-func streams(o *client.Object) []sse.Part {
-	if len(o.Parts) == 0 {
+// streams returns separately encrypted ranges of o: the given parts, or all of an object without parts.
+func streams(o *client.Object, parts []client.Part) []sse.Part {
+	if o.Parts.Len() == 0 {
 		return []sse.Part{{Size: o.Size, Salt: o.Encryption.Salt}}
 	}
-	out := make([]sse.Part, len(o.Parts))
-	for i := range o.Parts {
-		out[i] = sse.Part{Size: o.Parts[i].Size, Salt: o.Parts[i].Salt}
+	out := make([]sse.Part, len(parts))
+	for i, p := range parts {
+		out[i] = sse.Part{Size: p.Size, Salt: p.Salt}
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 	"strings"
@@ -32,8 +33,10 @@ func (s *Service) GetObjectAttributes(w http.ResponseWriter, r *request.Request,
 	if wanted["Checksum"] && len(o.Checksums) > 0 {
 		doc.Checksum = attributeChecksums(&o)
 	}
-	if wanted["ObjectParts"] && len(o.Parts) > 0 {
-		doc.ObjectParts = parts.of(&o)
+	if wanted["ObjectParts"] && o.Parts.Len() > 0 {
+		if doc.ObjectParts, err = parts.of(r.Context(), &o); err != nil {
+			return err
+		}
 	}
 	if wanted["StorageClass"] {
 		doc.StorageClass = request.ClassOrDefault(o.Meta.StorageClass)
@@ -92,16 +95,21 @@ func countHeader(h http.Header, name string, otherwise int) int {
 
 // of returns the selected parts of o. As on AWS it always contains the number of parts, but lists them
 // only if they have checksums of which that of the object is composed.
-func (p partPage) of(o *client.Object) *s3xml.ObjectParts {
-	doc := &s3xml.ObjectParts{PartsCount: len(o.Parts)}
-	if len(o.Parts[0].Checksums) == 0 || (len(o.Checksums) > 0 && o.Checksums[0].Type == request.FullObject) {
-		return doc
+func (p partPage) of(ctx context.Context, o *client.Object) (*s3xml.ObjectParts, error) {
+	doc := &s3xml.ObjectParts{PartsCount: o.Parts.Len()}
+	first, err := o.Parts.After(ctx, 0, 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(first.Parts[0].Checksums) == 0 || (len(o.Checksums) > 0 && o.Checksums[0].Type == request.FullObject) {
+		return doc, nil
+	}
+	found, err := o.Parts.After(ctx, p.after, p.limit+1)
+	if err != nil {
+		return nil, err
 	}
 	last, more := p.after, false
-	for _, part := range o.Parts {
-		if part.Number <= p.after {
-			continue
-		}
+	for _, part := range found.Parts {
 		if more = len(doc.Parts) == p.limit; more {
 			break
 		}
@@ -112,5 +120,5 @@ func (p partPage) of(o *client.Object) *s3xml.ObjectParts {
 		last = part.Number
 	}
 	doc.IsTruncated, doc.MaxParts, doc.PartNumberMarker, doc.NextPartNumberMarker = &more, &p.limit, &p.after, &last
-	return doc
+	return doc, nil
 }

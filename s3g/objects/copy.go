@@ -231,13 +231,13 @@ func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 // number is not sharable: its copy is a single part, so that more bytes can be appended. This does
 // not apply to objects that are larger than a part can be.
 func sharable(from *client.Object, spec encryption.Spec) bool {
-	if n := len(from.Parts); n > 0 && from.Parts[n-1].Number >= maxParts && from.Size <= request.MaxPart {
+	if from.Parts.LastNumber() >= maxParts && from.Size <= request.MaxPart {
 		return false
 	}
 	if from.Encryption == nil || spec.Empty() {
 		return from.Encryption == nil && spec.Empty()
 	}
-	return spec.Algorithm != request.AlgorithmAES || from.Encryption.Kind == sse.KindS3 || len(from.Parts) > 0
+	return spec.Algorithm != request.AlgorithmAES || from.Encryption.Kind == sse.KindS3 || from.Parts.Len() > 0
 }
 
 // copiedChecksums computes the checksum that x-amz-checksum-algorithm specifies, if the source

@@ -13,9 +13,13 @@ func (s *Service) hasWrongETag(r *request.Request, from *client.Object) (bool, e
 	if !from.ForeignETag || (from.Encryption != nil && from.Encryption.Kind != sse.KindS3) {
 		return false, nil
 	}
-	if len(from.Parts) > 0 {
-		etag, err := client.ETagOfParts(from.Parts)
-		return etag != from.ETag || from.Parts[0].ForeignETag, err
+	if from.Parts.Len() > 0 {
+		parts, err := from.Parts.All(r.Context())
+		if err != nil {
+			return false, err
+		}
+		etag, err := client.ETagOfParts(parts)
+		return etag != from.ETag || parts[0].ForeignETag, err
 	}
 	digests, err := s.digestSource(r, from, nil, "")
 	return digests.ETag != from.ETag, err

@@ -26,7 +26,10 @@ func FuzzAttributes(f *testing.F) {
 			t.Fatalf("%q asks for nothing", list)
 		}
 		p := partsPage(h)
-		doc := p.of(&client.Object{Parts: parts})
+		doc, err := p.of(t.Context(), &client.Object{Parts: client.NewPartList(parts...)})
+		if err != nil {
+			t.Fatal(err)
+		}
 		if len(doc.Parts) > p.limit || doc.PartsCount != len(parts) || *doc.NextPartNumberMarker < p.after ||
 			*doc.IsTruncated != (p.after < 17 && *doc.NextPartNumberMarker != 17) {
 			t.Fatalf("%+v: %+v", p, doc)
@@ -37,7 +40,7 @@ func FuzzAttributes(f *testing.F) {
 // After the last part number, nothing can be appended to an object, but to a copy of it.
 func TestCopyBeginsNewParts(t *testing.T) {
 	for number, want := range map[int]bool{maxParts - 1: true, maxParts: false} {
-		o := &client.Object{Generation: 1, Parts: []client.Part{{Number: 1}, {Number: number}}}
+		o := &client.Object{Generation: 1, Parts: client.NewPartList(client.Part{Number: 1}, client.Part{Number: number})}
 		if got := sharable(o, encryption.Spec{}); got != want {
 			t.Errorf("with part %d a copy shares blocks: %t", number, got)
 		}

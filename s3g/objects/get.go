@@ -148,7 +148,7 @@ func setObjectHeaders(h http.Header, o *client.Object) {
 	} else if o.ReplicationStatus != "" {
 		h["X-Amz-Replication-Status"] = []string{o.ReplicationStatus}
 	}
-	if n := len(o.Parts); n > 0 {
+	if n := o.Parts.Len(); n > 0 {
 		h["X-Amz-Mp-Parts-Count"] = []string{strconv.Itoa(n)}
 	}
 }

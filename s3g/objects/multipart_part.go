@@ -101,7 +101,11 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
-	copied, shared := s.sharablePart(&src, part, &up)
+	first, err := src.Parts.InRange(r.Context(), part.off, 1)
+	if err != nil {
+		return err
+	}
+	copied, shared := s.sharablePart(&src, first, part, &up)
 	if copied.Number = number; shared {
 		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, part.off, copied)
 	}
@@ -127,12 +131,14 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 // sharablePart returns the size and the digests of a range of src, if a part of up can share its blocks. The range must
 // be one part of src, or all of an object without parts: the digests of other ranges are unknown, and a piece of a
 // block would keep all of it on the disks. Clients that upload and copy with the same part size ask for such ranges.
-func (s *Service) sharablePart(src *client.Object, want span, up *client.Upload) (client.Part, bool) {
+// first has the part of src in which the range begins.
+func (s *Service) sharablePart(src *client.Object, first client.PartRange, want span,
+	up *client.Upload) (client.Part, bool) {
 	if src.Encryption != nil || up.Encryption != nil || !s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
 		return client.Part{}, false
 	}
-	parts, at := src.Parts, int64(0)
-	if len(parts) == 0 && !src.ForeignETag && !strings.Contains(src.ETag, "-") { // else the ETag may not be an MD5
+	parts, at := first.Parts, first.Offset
+	if src.Parts.Len() == 0 && !src.ForeignETag && !strings.Contains(src.ETag, "-") { // else the ETag may not be an MD5
 		parts = []client.Part{{Size: src.Size, ETag: src.ETag, Checksums: src.Checksums}}
 	}
 	for _, p := range parts {

@@ -116,25 +116,25 @@ func partView(r *request.Request, o *client.Object, all view) (view, error) {
 	if err != nil {
 		return all, err
 	}
-	if len(o.Parts) == 0 && n == 1 {
+	if o.Parts.Len() == 0 && n == 1 {
 		if all.n > 0 {
 			all.status = http.StatusPartialContent
 		}
 		return all, nil
 	}
-	off := int64(0)
-	for i := range o.Parts {
-		p := &o.Parts[i]
-		if p.Number == n {
-			v := view{span: span{off, p.Size}, status: http.StatusPartialContent, part: p}
-			if p.Size == 0 {
-				v.status = http.StatusOK
-			}
-			return v, nil
-		}
-		off += p.Size
+	found, err := o.Parts.After(r.Context(), n-1, 1)
+	if err != nil {
+		return all, err
 	}
-	return all, s3err.InvalidPart.WithField("PartNumber", r.Query.Get("partNumber"))
+	if len(found.Parts) == 0 || found.Parts[0].Number != n {
+		return all, s3err.InvalidPart.WithField("PartNumber", r.Query.Get("partNumber"))
+	}
+	p := &found.Parts[0]
+	v := view{span: span{found.Offset, p.Size}, status: http.StatusPartialContent, part: p}
+	if p.Size == 0 {
+		v.status = http.StatusOK
+	}
+	return v, nil
 }
 
 // ifRange reports whether Range applies: If-Range, if present, must name this version.

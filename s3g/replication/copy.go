@@ -53,7 +53,11 @@ func (v *version) copy(ctx context.Context) error {
 	if v.stored.Encryption != nil && v.stored.Encryption.Kind == sse.KindCustomer {
 		return refusal("it is encrypted with a key of the client (SSE-C), which this store does not have")
 	}
-	parts := v.parts()
+	own, err := v.stored.Parts.All(ctx)
+	if err != nil {
+		return err
+	}
+	parts := v.parts(own)
 	if v.Checksum = v.checksumFor(parts); len(parts) > 0 {
 		return v.copyParts(ctx, parts)
 	}
@@ -65,8 +69,8 @@ func (v *version) copy(ctx context.Context) error {
 
 // parts returns the parts in which the version is sent, none for a single PUT. The original parts are used
 // if possible, so that the copy gets the same ETag. Parts that were appended can be too small for that.
-func (v *version) parts() (parts []client.Part) {
-	own, small := v.stored.Parts, func(p client.Part) bool { return p.Size < minPart }
+func (v *version) parts(own []client.Part) (parts []client.Part) {
+	small := func(p client.Part) bool { return p.Size < minPart }
 	if n := len(own); n > 0 && !slices.ContainsFunc(own[:n-1], small) {
 		return own
 	}

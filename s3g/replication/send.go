@@ -126,14 +126,18 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 // repairCopy reads a copy, and sends the version again if the target has lost the content. An object with another ETag
 // is never replaced, because it may have other content that is unreadable only for the moment.
 func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent int64, _ error) {
-	damage := v.readCopy(ctx, v.remote, remote, v.knownSums())
+	parts, err := v.knownSums(ctx)
+	if err != nil {
+		return 0, err
+	}
+	damage := v.readCopy(ctx, v.remote, remote, parts)
 	if !errors.Is(damage, errDamaged) || remote.ETag != v.ETag {
 		return 0, damage
 	}
 	if err := v.copy(ctx); err != nil {
 		return 0, fmt.Errorf("%w, and it was not replaced: %s", damage, s3client.Describe(err))
 	}
-	return v.Size, v.readCopy(ctx, v.remote, remote, v.knownSums()) // the target may have kept its own version
+	return v.Size, v.readCopy(ctx, v.remote, remote, parts) // the target may have kept its own version
 }
 
 // addMarker adds the delete marker unless the target has it. MinIO removes a marker that it gets a second time.

@@ -71,7 +71,7 @@ func (s *scene) versioned() {
 func (s *scene) copied() { s.header.Set("Etag", s.object.ETag) }
 
 func (s *scene) inParts() {
-	s.change.Written, s.object.Parts = true, []client.Part{{Number: 1, Size: 4, ETag: s.object.ETag}}
+	s.change.Written, s.object.Parts = true, client.NewPartList(client.Part{Number: 1, Size: 4, ETag: s.object.ETag})
 }
 
 // newMarker makes the version a delete marker, which the target neither has nor keeps.
@@ -392,7 +392,7 @@ func TestMergedChangesLoseNothing(t *testing.T) {
 func TestPartsCoverAHugeObject(t *testing.T) {
 	for _, size := range []int64{maxPut + 1, 2 * maxPut, 3*maxPut - 1} {
 		left := size
-		for _, part := range (&version{Version: s3client.Version{Size: size}}).parts() {
+		for _, part := range (&version{Version: s3client.Version{Size: size}}).parts(nil) {
 			left -= part.Size
 		}
 		if left != 0 {

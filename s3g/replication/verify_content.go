@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"github.com/minio/minio-go/v7"
 
@@ -30,13 +29,16 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3cli
 	if !ours.sameForm(remote) || (!remote.HasID() && !ours.sameMetadata(remote)) {
 		return ours.difference(remote)
 	}
-	parts := ours.knownSums()
+	parts, err := ours.knownSums(ctx)
+	if err != nil {
+		return err
+	}
 	if ours.ETag != remote.ETag && ours.Size > 0 {
 		if err := v.completeSums(ctx, ours, parts); err != nil {
 			return err
 		}
 	}
-	err := ours.readCopy(ctx, v.remote, remote, parts)
+	err = ours.readCopy(ctx, v.remote, remote, parts)
 	if errors.Is(err, errDamaged) {
 		return fmt.Errorf(`%w; "ozone replicate resync" tries to replace it`, err)
 	}
@@ -83,8 +85,11 @@ func reportsDamage(err error) bool {
 }
 
 // knownSums returns the parts of a version, at least one. Each ETag is the MD5 sum of the part, or "" if it is unknown.
-func (v *version) knownSums() []client.Part {
-	parts := slices.Clone(v.stored.Parts)
+func (v *version) knownSums(ctx context.Context) ([]client.Part, error) {
+	parts, err := v.stored.Parts.All(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if len(parts) == 0 {
 		parts = []client.Part{{Size: v.Size, ETag: v.ETag, ForeignETag: v.stored.ForeignETag}}
 	}
@@ -93,7 +98,7 @@ func (v *version) knownSums() []client.Part {
 			parts[i].ETag = ""
 		}
 	}
-	return parts
+	return parts, nil
 }
 
 // completeSums fills in the sums that knownSums has left out.

@@ -91,7 +91,11 @@ func (c *cluster) firstShard(ctx context.Context) (*integration.Process, error) 
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.raw.Submit(ctx, ompb.New(&ompb.GetContainer{Container: o.Locations()[0].Container}))
+	locations, err := o.Locations(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.raw.Submit(ctx, ompb.New(&ompb.GetContainer{Container: locations[0].Container}))
 	if err != nil {
 		return nil, err
 	}

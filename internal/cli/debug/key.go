@@ -22,8 +22,12 @@ their containers.
 			if err != nil {
 				return err
 			}
+			locations, err := k.Locations(ctx)
+			if err != nil {
+				return err
+			}
 			containers, write := map[uint64]*ompb.ContainerInfo{}, lines(s.Out)
-			for _, l := range k.Locations() {
+			for _, l := range locations {
 				info, known := containers[l.Container]
 				if !known {
 					if info, err = c.GetContainer(ctx, l.Container); err != nil {

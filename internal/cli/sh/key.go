@@ -58,7 +58,11 @@ func newKeyInfoCommand(s *cli.Session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.PrintJSON(s.Out, keyDetailJSONOf(ref.BucketRef, k))
+			locations, err := k.Locations(ctx)
+			if err != nil {
+				return err
+			}
+			return cli.PrintJSON(s.Out, keyDetailJSONOf(ref.BucketRef, k, locations))
 		}),
 	}
 }
@@ -122,7 +126,7 @@ func keyJSONOf(ref client.BucketRef, k client.ObjectInfo) keyJSON {
 	}
 }
 
-func keyDetailJSONOf(ref client.BucketRef, k client.Object) keyDetailJSON {
+func keyDetailJSONOf(ref client.BucketRef, k client.Object, locations []client.Location) keyDetailJSON {
 	d := keyDetailJSON{
 		keyJSON: keyJSONOf(ref, k.ObjectInfo), Tags: k.Meta.Tags, Generation: k.Generation,
 		OzoneKeyLocations: []locationJSON{},
@@ -131,7 +135,7 @@ func keyDetailJSONOf(ref client.BucketRef, k client.Object) keyDetailJSON {
 		d.Tags = map[string]string{}
 	}
 	schemes := map[client.Scheme]bool{}
-	for _, l := range k.Locations() {
+	for _, l := range locations {
 		j := locationJSON{ContainerID: l.Container, LocalID: l.Local, Length: l.Length, Offset: l.Offset,
 			KeyOffset: l.KeyOffset, Datanodes: l.Nodes}
 		if schemes[l.Scheme] = true; l.Scheme.Shards() > 0 {

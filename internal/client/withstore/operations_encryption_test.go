@@ -107,7 +107,8 @@ func encryptedUpload(t *testing.T, f *fixture) {
 	f.must(err)
 	o, err := f.GetObject(f.ctx, f.ref("up"), "")
 	f.must(err)
-	if o.Size != int64(len(body))+4 || o.StoredSize() != 2*o.Size || len(o.Parts) != 2 || string(o.Parts[1].Salt) != "s2" {
+	stored, err := o.Parts.All(f.ctx)
+	if err != nil || o.Size != int64(len(body))+4 || o.StoredSize() != 2*o.Size || len(stored) != 2 || string(stored[1].Salt) != "s2" {
 		t.Errorf("the object: %+v", o)
 	}
 	if got := f.read(o, 2*int64(len(body))-2, 4); got != "99tt" {

@@ -307,7 +307,7 @@ func uploads(t *testing.T, f *fixture) {
 	f.must(err)
 	f.equal("body", f.read(obj, 0, -1) == bodies[0]+bodies[1], true)
 	f.equal("across parts", f.read(obj, 5<<20-1, 2), "pt")
-	f.equal("parts", len(obj.Parts), 2)
+	f.equal("parts", obj.Parts.Len(), 2)
 	f.equal("metadata", obj.Meta.Metadata["a"], "1")
 	f.wants(f.AbortUpload(f.ctx, ref), ozerr.NoSuchUpload)
 }

@@ -1,0 +1,95 @@
+// This file finds the blocks of an object. A short list comes with the object, and a long one is fetched in pages.
+
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// blockList lists the blocks with an object's bytes, and where they are stored.
+type blockList struct {
+	c         *Client
+	blocks    []*commonpb.Block
+	locations map[uint64]*ompb.Replicas // by container
+	layout    *ompb.Layout              // stands for blocks and locations if the list is long
+	renewal   *ompb.GetKey              // request that returns the list again, with new block tokens
+	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
+}
+
+// placedBlock is a block with its place in an object and in the cluster.
+type placedBlock struct {
+	*commonpb.Block
+	start    uint64 // stored bytes of the object before the block
+	replicas *ompb.Replicas
+}
+
+// size returns how many bytes the blocks have.
+func (l *blockList) size() uint64 {
+	n := l.layout.GetStoredSize()
+	for _, b := range l.blocks {
+		n += b.GetLength()
+	}
+	return n
+}
+
+// inRange returns the blocks that overlap a range of stored bytes. An error ends the sequence.
+func (l *blockList) inRange(ctx context.Context, from, to uint64) iter.Seq2[placedBlock, error] {
+	return func(yield func(placedBlock, error) bool) {
+		cursor := blockCursor{blockList: *l}
+		for pos, end := from, min(to, l.size()); pos < end; {
+			b, err := cursor.blockAt(ctx, pos, end)
+			if !yield(b, err) || err != nil {
+				return
+			}
+			pos = b.start + b.GetLength()
+		}
+	}
+}
+
+// blockCursor moves forward through a list. Its blocks are the rest of the current page.
+type blockCursor struct {
+	blockList
+	start  uint64 // of the first of the blocks
+	resume *ompb.LayoutRow
+}
+
+// blockAt returns the block with the stored byte pos, which must not be before the block of the previous call.
+// end is where the caller will stop reading.
+func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (placedBlock, error) {
+	for len(c.blocks) > 0 && c.start+c.blocks[0].GetLength() <= pos {
+		c.start, c.blocks = c.start+c.blocks[0].GetLength(), c.blocks[1:]
+	}
+	if len(c.blocks) == 0 && c.layout != nil {
+		page, err := c.fetchPage(ctx, pos, end)
+		if err != nil {
+			return placedBlock{}, err
+		}
+		c.blocks, c.locations = page.GetBlocks(), page.GetLocations()
+		c.start, c.resume = page.GetOffset(), page.GetResume()
+	}
+	if len(c.blocks) == 0 {
+		return placedBlock{}, ozerr.New(ozerr.Internal, "the object has no block for byte %d", pos)
+	}
+	return placedBlock{c.blocks[0], c.start, c.locations[c.blocks[0].GetId().GetContainer()]}, nil
+}
+
+// fetchPage asks om for the first blocks of a range. A read that has begun outlasts a restart of om: it asks again
+// for as long as its blocks are sure to be kept.
+func (c *blockCursor) fetchPage(ctx context.Context, from, to uint64) (*ompb.BlockPage, error) {
+	op := &ompb.GetLayoutBlocks{Layout: c.layout, From: from, To: to, Resume: c.resume}
+	for begun := time.Now(); ; {
+		resp, err := c.c.submit(ctx, ompb.New(op))
+		absent := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout) || errors.Is(err, ozerr.NotLeader)
+		if !absent || c.resume == nil || time.Since(begun) >= c.kept || !ticks.Sleep(ctx, minKeepPause) {
+			return resp.GetBlockPage(), err
+		}
+	}
+}

@@ -1,0 +1,146 @@
+// Long lists of blocks and parts are read in pages. A lookup returns their name, the layout, which stays valid
+// whatever happens to the key: after the removal of its version, a layout stays until ForgetLayouts.
+
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// layoutLevel is the feature level from which every om serves pages and keeps freed layouts.
+	layoutLevel = 2
+
+	blocksPerPage = 128
+	partsPerPage  = 512
+)
+
+// load returns the version in a row with the content that it had at a raft index, or nil. The version is complete,
+// except that a paged lookup gets a layout in place of long lists.
+func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
+	if c.req.GetGetKey().GetPaged() {
+		switch v := rows.Outline(c.tx, row); {
+		case v.GetLayout() == nil:
+			return withoutAppends(v, at)
+		case FeatureLevel(c.tx) >= layoutLevel:
+			c.measureLayout(v, at)
+			return v
+		}
+	}
+	return withoutAppends(rows.Get(c.tx, row), at)
+}
+
+// measureLayout truncates v to its content at a raft index, and completes its layout.
+func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
+	l, parts := v.Layout, table.LayoutParts(c.tx, v.Layout, v.Appends != nil)
+	count := func(number uint32, size uint64) {
+		l.Parts, l.LastPart, l.StoredSize = l.Parts+1, number, l.StoredSize+storedSize(v.Encryption, size)
+	}
+	if v.CurrentSince <= at && at < v.Generation { // the earlier checksums follow from those of the parts
+		for p := range parts {
+			v.Parts = append(v.Parts, p.Decode(c.tx))
+		}
+		for _, p := range withoutAppends(v, at).Parts {
+			count(p.Number, p.Size)
+		}
+		v.Parts = nil
+	} else {
+		for p := range parts {
+			count(p.Number(), p.Size())
+		}
+	}
+	if l.Parts == 0 {
+		l.StoredSize = storedSize(v.Encryption, v.Size)
+	}
+	l.FirstBlock = c.firstBlock(l)
+}
+
+func (c *call) firstBlock(l *ompb.Layout) *commonpb.BlockID {
+	for _, b := range table.LayoutBlocks(c.tx, l, 0) {
+		return b.Decode(c.tx).Id
+	}
+	return nil
+}
+
+// checkLayout returns KeyNotFound if a layout no longer exists.
+func (c *call) checkLayout(l *ompb.Layout) error {
+	if !table.HasLayout(c.tx, l) || !proto.Equal(c.firstBlock(l), l.FirstBlock) {
+		return ozerr.New(ozerr.KeyNotFound, "the object was deleted or replaced while it was read")
+	}
+	return nil
+}
+
+func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) {
+	if err := c.checkLayout(r.Layout); err != nil {
+		return nil, err
+	}
+	offset := r.Resume.GetOffset()
+	page := &ompb.BlockPage{Offset: offset, Resume: &ompb.LayoutRow{Row: r.Resume.GetRow(), Offset: offset}}
+	for row, b := range table.LayoutBlocks(c.tx, r.Layout, page.Resume.Row) {
+		if offset >= r.To || len(page.Blocks) == blocksPerPage {
+			break
+		}
+		if row != page.Resume.Row {
+			page.Resume.Row, page.Resume.Offset = row, offset
+		}
+		if offset += b.Length(); offset <= r.From {
+			page.Offset = offset
+		} else {
+			page.Blocks = append(page.Blocks, b.Decode(c.tx))
+		}
+	}
+	page.Locations = c.locations(page.Blocks)
+	return &ompb.Response{Result: &ompb.Response_BlockPage{BlockPage: page}}, nil
+}
+
+func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
+	if err := c.checkLayout(r.Layout); err != nil {
+		return nil, err
+	}
+	page, limit := &ompb.PartPage{}, int(min(r.Limit, partsPerPage))
+	var offset uint64
+	for p := range table.LayoutParts(c.tx, r.Layout, true) {
+		number, size := p.Number(), p.Size()
+		switch selected := r.Selects(number, offset, size); {
+		case selected && len(page.Parts) == limit:
+			page.Truncated = true
+		case selected:
+			part := p.Decode(c.tx)
+			part.Before = nil
+			page.Parts = append(page.Parts, part)
+		case len(page.Parts) == 0:
+			page.Offset += size
+			page.StoredOffset += storedSize(r.Encryption, size)
+		}
+		if offset += size; page.Truncated || number >= r.Layout.LastPart {
+			break
+		}
+	}
+	return &ompb.Response{Result: &ompb.Response_PartPage{PartPage: page}}, nil
+}
+
+// freeLayout leaves the layout of a removed version to its readers. l is nil if the version had no body rows.
+func (c *call) freeLayout(l *ompb.Layout) {
+	switch {
+	case l == nil:
+	case FeatureLevel(c.tx) < layoutLevel:
+		table.DeleteLayout(c.tx, l)
+	default:
+		table.FreedLayouts.Put(c.tx, table.LayoutKey(l), &ompb.FreedLayout{Layout: l, FreedNs: c.now()})
+	}
+}
+
+func (c *call) forgetLayouts(r *ompb.ForgetLayouts) (*ompb.Response, error) {
+	for _, l := range r.Layouts {
+		if freed := table.FreedLayouts.Get(c.tx, table.LayoutKey(l)); freed != nil {
+			table.DeleteLayout(c.tx, freed.Layout)
+			table.FreedLayouts.Delete(c.tx, table.LayoutKey(l))
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,146 @@
+package state
+
+import (
+	"runtime"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// blockSeries returns n blocks of different lengths, with ids from first.
+func blockSeries(first, n uint64) (blocks []*commonpb.Block) {
+	for id := first; id < first+n; id++ {
+		blocks = append(blocks, block(id, MinPartSize+id%7))
+	}
+	return blocks
+}
+
+func (m *machine) lookUp(key string, at *ompb.At, paged bool) *ompb.KeyInfo {
+	m.t.Helper()
+	return m.must(ompb.New(&ompb.GetKey{Ref: ref("bkt"), Key: key, At: at, Paged: paged})).GetKey().Key
+}
+
+// withPages returns a copy of a version that has the pages of its layout in place of the layout.
+func (m *machine) withPages(outline *ompb.KeyInfo) *ompb.KeyInfo {
+	m.t.Helper()
+	v, l := proto.CloneOf(outline), outline.Layout
+	for op := (&ompb.GetLayoutBlocks{Layout: l, To: l.StoredSize}); op.From < op.To; {
+		page := m.must(ompb.New(op)).GetBlockPage()
+		if page.Offset != op.From || len(page.Blocks) == 0 || len(page.Blocks) > 128 || page.Locations[1] == nil {
+			m.t.Fatalf("the page for byte %d has %d blocks from byte %d", op.From, len(page.Blocks), page.Offset)
+		}
+		for _, b := range page.Blocks {
+			v.Blocks, op.From, op.Resume = append(v.Blocks, b), op.From+b.Length, page.Resume
+		}
+	}
+	for op, more := (&ompb.GetLayoutParts{Layout: l, Limit: MaxPartNumber}), l.Parts > 0; more; {
+		page := m.must(ompb.New(op)).GetPartPage()
+		v.Parts, more = append(v.Parts, page.Parts...), page.Truncated
+		op.After = v.Parts[len(v.Parts)-1].Number
+	}
+	if v.Layout = nil; len(v.Parts) != int(l.Parts) {
+		m.t.Fatalf("the layout announces %d parts, and has %d", l.Parts, len(v.Parts))
+	}
+	return v
+}
+
+func (m *machine) wantPages(outline, whole *ompb.KeyInfo) {
+	m.t.Helper()
+	for _, p := range whole.Parts {
+		p.Before = nil
+	}
+	if got := m.withPages(outline); !proto.Equal(got, whole) {
+		m.t.Fatalf("the pages differ from the whole version: %d blocks and %d parts, want %d and %d",
+			len(got.Blocks), len(got.Parts), len(whole.Blocks), len(whole.Parts))
+	}
+}
+
+// A layout keeps its content through later appends and a deletion, and so does each past state.
+func TestPagesEqualTheWholeLists(t *testing.T) {
+	m := undoMachine(t)
+	size := m.must(commit("bkt", "k", nil, blockSeries(1, 1100)...)).GetKey().Key.Size
+	var outlines, wholes []*ompb.KeyInfo
+	var states []*ompb.At
+	for i := range uint64(600) {
+		if slices.Contains([]uint64{0, 1, 40, 511, 599}, i) {
+			outlines, wholes = append(outlines, m.lookUp("k", nil, true)), append(wholes, m.lookUp("k", nil, false))
+			states = append(states, m.thisState())
+		}
+		size = m.must(appendAt("bkt", "k", size, blockSeries(2000+3*i, 1+i%3)...)).GetKey().Key.Size
+	}
+	for range 2 {
+		for i, at := range states {
+			m.wantPages(outlines[i], wholes[i])
+			m.wantPages(m.lookUp("k", at, true), m.lookUp("k", at, false))
+		}
+		m.must(remove("bkt", "k"))
+	}
+}
+
+func TestLayoutOutlivesItsVersion(t *testing.T) {
+	m := testMachine(t)
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 1}))
+	m.must(commit("bkt", "k", nil, blockSeries(1, 600)...))
+	whole := m.lookUp("k", nil, true)
+	if whole.Layout != nil {
+		t.Fatal("a lookup is paged although the next leader may not serve pages")
+	}
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 2}))
+	outline := m.lookUp("k", nil, true)
+	forget := &ompb.ForgetLayouts{Layouts: []*ompb.Layout{outline.Layout}}
+	m.must(ompb.New(forget)) // the layout is in use, so nothing happens
+	m.must(commit("bkt", "k", nil, blockSeries(1000, 600)...))
+	m.wantPages(outline, whole)
+
+	beforeRestore := proto.CloneOf(outline.Layout)
+	beforeRestore.FirstBlock.Local++
+	m.wants(ompb.New(&ompb.GetLayoutBlocks{Layout: beforeRestore, To: 1}), ozerr.KeyNotFound)
+	m.must(ompb.New(forget))
+	m.wants(ompb.New(&ompb.GetLayoutBlocks{Layout: outline.Layout, To: 1}), ozerr.KeyNotFound)
+	m.wants(ompb.New(&ompb.GetLayoutParts{Layout: outline.Layout, Limit: 1}), ozerr.KeyNotFound)
+}
+
+// Older oms delete the body rows together with their version, and all oms must have the same rows.
+func TestNoLayoutIsFreedDuringAnUpgrade(t *testing.T) {
+	m := testMachine(t)
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 1}))
+	m.must(commit("bkt", "k", nil, blockSeries(1, 600)...))
+	m.must(remove("bkt", "k"))
+	tx, end := m.view()
+	defer end()
+	for key := range tx.All() {
+		if key[0] == 'y' || key[0] == 'F' {
+			t.Errorf("row %q is left", key)
+		}
+	}
+}
+
+func TestLookupNeedsLittleMemory(t *testing.T) {
+	m := undoMachine(t)
+	large := &ompb.KeyInfo{Blocks: blockSeries(1, 50_000)}
+	for i, b := range large.Blocks[:MaxPartNumber] {
+		large.Parts = append(large.Parts, &ompb.Part{Number: uint32(i + 1), Size: 5 * (b.Length - 7), Etag: md5Hex()})
+	}
+	id := m.must(ompb.New(&ompb.GetBucket{Ref: ref("bkt")})).GetBucket().Id
+	m.entry, m.index = m.db.Update(), m.index+1 // the rows stay in the buffer, so that badger allocates nothing
+	defer m.entry.Discard()
+	table.Keys.Put(m.entry, m.index, table.ObjectKey(id, "k"), large)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	l := m.lookUp("k", nil, true).Layout
+	blocks := m.must(ompb.New(&ompb.GetLayoutBlocks{Layout: l, From: l.StoredSize - 1, To: l.StoredSize}))
+	parts := m.must(ompb.New(&ompb.GetLayoutParts{Layout: l, After: MaxPartNumber - 1, Limit: 1}))
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; used > 256<<10 {
+		t.Errorf("the search for the last block and the last part has allocated %d bytes", used)
+	}
+	if blocks.GetBlockPage().Blocks[0].Id.Local != 50_000 || parts.GetPartPage().Parts[0].Number != MaxPartNumber {
+		t.Errorf("found %v and %v", blocks, parts)
+	}
+}

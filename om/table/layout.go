@@ -1,0 +1,153 @@
+// This file reads the body rows of a version piece by piece, so that memory does not grow with the object.
+
+package table
+
+import (
+	"iter"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// The numbers of the fields that are read without decoding their messages.
+const (
+	keyInfoBlocks = 9
+	keyInfoParts  = 10
+	blockLength   = 5
+	partNumber    = 1
+	partSize      = 2
+)
+
+// LayoutKey returns the row key of a layout in FreedLayouts.
+func LayoutKey(l *ompb.Layout) []byte { return PositionKey(l.GetIndex(), l.GetOrdinal()) }
+
+func bodyOf(l *ompb.Layout) body {
+	return body{chunks: l.GetRows(), index: l.GetIndex(), ordinal: l.GetOrdinal()}
+}
+
+func (b body) layout() *ompb.Layout {
+	if b.chunks == 0 {
+		return nil
+	}
+	return &ompb.Layout{Index: b.index, Ordinal: b.ordinal, Rows: b.chunks}
+}
+
+// Outline is like Brief, but if the version has body rows, its Layout names them.
+func (k KeyTable) Outline(t *Txn, row []byte) *ompb.KeyInfo {
+	info, b := k.get(t, row)
+	if info != nil {
+		info.Layout = b.layout()
+	}
+	return info
+}
+
+// Detach removes a version, but leaves its body rows for DeleteLayout. It returns nil if the version has none.
+func (k KeyTable) Detach(t *Txn, row []byte) *ompb.Layout {
+	b := k.body(t, row)
+	k.rows.Delete(t, row)
+	return b.layout()
+}
+
+// DeleteLayout removes body rows.
+func DeleteLayout(t *Txn, l *ompb.Layout) {
+	for row := range l.GetRows() {
+		bodyRows.Delete(t, bodyOf(l).key(row))
+	}
+}
+
+// HasLayout reports whether the body rows exist.
+func HasLayout(t *Txn, l *ompb.Layout) bool {
+	return l.GetRows() > 0 && bodyRows.Has(t, bodyOf(l).key(l.Rows-1))
+}
+
+// StoredBlock is an encoded block. It is valid for one iteration.
+type StoredBlock []byte
+
+// Length returns how many bytes of the block belong to the object.
+func (b StoredBlock) Length() uint64 { return integerField(b, blockLength) }
+
+// Decode returns the block.
+func (b StoredBlock) Decode(t *Txn) *commonpb.Block { return decodePiece(t, b, &commonpb.Block{}) }
+
+// StoredPart is an encoded part. It is valid for one iteration.
+type StoredPart []byte
+
+// Number returns the part number.
+func (p StoredPart) Number() uint32 { return uint32(integerField(p, partNumber)) }
+
+// Size returns the number of plain bytes.
+func (p StoredPart) Size() uint64 { return integerField(p, partSize) }
+
+// Decode returns the part.
+func (p StoredPart) Decode(t *Txn) *ompb.Part { return decodePiece(t, p, &ompb.Part{}) }
+
+func decodePiece[M proto.Message](t *Txn, encoded []byte, m M) M {
+	if err := merge.Unmarshal(encoded, m); err != nil {
+		t.Corrupt("body row: " + err.Error())
+	}
+	return m
+}
+
+// LayoutBlocks returns the blocks of a layout from a body row on, each with the number of its row.
+func LayoutBlocks(t *Txn, l *ompb.Layout, fromRow uint64) iter.Seq2[uint64, StoredBlock] {
+	return func(yield func(uint64, StoredBlock) bool) {
+		for row, more := fromRow, true; more && row < l.GetRows(); row++ {
+			more = bodyOf(l).visit(t, row, keyInfoBlocks, func(b []byte) bool { return yield(row, b) })
+		}
+	}
+}
+
+// LayoutParts returns the parts of a layout. Unless something may have been appended, the first row without parts
+// ends the search.
+func LayoutParts(t *Txn, l *ompb.Layout, appended bool) iter.Seq[StoredPart] {
+	return func(yield func(StoredPart) bool) {
+		for row := range l.GetRows() {
+			found := false
+			more := bodyOf(l).visit(t, row, keyInfoParts, func(p []byte) bool {
+				found = true
+				return yield(p)
+			})
+			if !more || (!found && !appended) {
+				return
+			}
+		}
+	}
+}
+
+// visit calls f with each element of one list in a body row. It returns false if f has done so, or after an error.
+func (b body) visit(t *Txn, row uint64, list protowire.Number, f func([]byte) bool) bool {
+	more := true
+	found := t.get(bodyRows.key(b.key(row)), func(v []byte) error {
+		for more && len(v) > 0 {
+			field, _, tagSize := protowire.ConsumeTag(v)
+			element, size := protowire.ConsumeBytes(v[max(tagSize, 0):])
+			if tagSize < 0 || size < 0 {
+				return protowire.ParseError(min(tagSize, size))
+			}
+			v, more = v[tagSize+size:], field != list || f(element)
+		}
+		return nil
+	})
+	if !found {
+		t.Fail(errNoBody)
+	}
+	return found && more
+}
+
+// integerField returns a field of an encoded message, or 0 if the field is missing.
+func integerField(m []byte, wanted protowire.Number) uint64 {
+	for {
+		field, _, size := protowire.ConsumeField(m)
+		if size < 0 {
+			return 0
+		}
+		if field == wanted {
+			value, _ := protowire.ConsumeVarint(m[protowire.SizeTag(field):])
+			return value
+		}
+		m = m[size:]
+	}
+}
